@@ -144,8 +144,8 @@ func (p *warehouseFlags) openStore(ctx context.Context, url string, timeout time
 	return store, nil
 }
 
-// enclosingTier returns the tiered storage that contains a location, or "". It finds that in the settings,
-// or by the object that names a tier's owner. It skips a prefix that it cannot list.
+// enclosingTier returns the tiered storage location that contains where, or "". It checks the settings, and looks for the owner
+// marker object that tiered storage writes. It skips prefixes that it cannot list.
 func (p *warehouseFlags) enclosingTier(ctx context.Context, where objstore.Location) string {
 	const timeout = 3 * time.Second
 	ctx, cancel := context.WithTimeout(ctx, timeout)

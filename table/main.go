@@ -79,7 +79,7 @@ func newRoot() *cobra.Command {
 	return root
 }
 
-// topicArgs wants at least one topic, and none twice.
+// topicArgs requires at least one topic argument, and rejects duplicates.
 func topicArgs(cmd *cobra.Command, topics []string) error {
 	if len(topics) == 0 {
 		return usage.Errorf("`%s` needs the name of a topic", cmd.CommandPath())

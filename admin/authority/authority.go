@@ -62,7 +62,7 @@ func (ca KeyPair) Issue(r CertificateRequest) (KeyPair, error) {
 	return sign(c, signer.Leaf, signer.PrivateKey)
 }
 
-// certificateTemplate leaves out the serial number, so that package x509 draws a random one.
+// certificateTemplate returns an X.509 template for r. It has no serial number, so package x509 picks a random one.
 func certificateTemplate(r CertificateRequest) *x509.Certificate {
 	return &x509.Certificate{
 		Subject:               pkix.Name{CommonName: r.Name},

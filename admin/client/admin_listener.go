@@ -87,8 +87,8 @@ func chooseAdminListener(listeners, brokerHost string, local bool) (string, erro
 	return "", why
 }
 
-// adminURLSelectsCluster reports whether the admin address outranks the bootstrap address,
-// and so names the cluster itself.
+// adminURLSelectsCluster reports whether the admin URL, rather than the bootstrap address, decides which cluster is meant,
+// because the URL came from a source with higher precedence.
 func (c *Flags) adminURLSelectsCluster() bool { return c.bootstrapFrom < min(c.adminFrom, fromFile) }
 
 // verifyAdminCluster keeps a command from acting on the default cluster when the user has

@@ -136,8 +136,8 @@ func FlagOrEnv(cmd *cobra.Command, flag, variable string, value *string) setting
 	return FromDefault
 }
 
-// rejectEmptyEnv rejects a variable that is set to nothing. That is usually an unset
-// variable of a script, which did not mean the default address.
+// rejectEmptyEnv rejects an environment variable that is set to "". That usually comes from an unset variable in a script, whose
+// author did not intend the default address.
 func rejectEmptyEnv(variable string) error {
 	if value, set := os.LookupEnv(variable); set && strings.TrimSpace(value) == "" {
 		return usage.Errorf("%s is set but empty; give it a value, give -b, or unset it to use the default", variable)

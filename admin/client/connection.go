@@ -56,8 +56,8 @@ type Connection struct {
 	lastClosedBy atomic.Pointer[string]
 }
 
-// AllowZoneRouting lets brokers send a connection to the replicas in its zone, as they do with any
-// client. Without it, the connection sees the true leaders of bucket topics.
+// AllowZoneRouting returns a client option that lets brokers direct the client to replicas in its own zone, as they do other
+// clients. Without it, the client sees the real leaders of topics with write.path=bucket.
 func AllowZoneRouting() kgo.Opt { return kgo.SoftwareNameAndVersion(api.CommandClientID, "unknown") }
 
 // Connect creates a client. The returned context ends with ctx or with an abort.

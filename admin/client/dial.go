@@ -28,7 +28,7 @@ func FlagsWithDialer(dial Dialer, bootstrap string, timeout time.Duration) *Flag
 	}
 }
 
-// dialHost also reaches localhost in a minimal root, which has no /etc/hosts.
+// dialHost dials address. It can reach "localhost" even on a minimal file system without /etc/hosts.
 func dialHost(ctx context.Context, network, address string) (net.Conn, error) {
 	var d net.Dialer
 	socket, err := d.DialContext(ctx, network, address)

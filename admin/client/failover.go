@@ -211,8 +211,8 @@ func withDefaultPort(address string) string {
 	return address
 }
 
-// PollPause returns the pause between polls for work on that many partitions. A poll visits
-// each of them, and so takes CPU time from the work that it waits for.
+// PollPause returns how long to wait between progress polls. The pause grows with the number of partitions, because each poll
+// visits all of them and takes CPU time from the work being awaited.
 func PollPause(partitions int, least time.Duration) time.Duration {
 	return max(least, min(time.Duration(partitions)*100*time.Microsecond, 5*time.Second))
 }

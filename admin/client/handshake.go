@@ -135,9 +135,8 @@ func roundTrip(socket io.ReadWriter, req kmsg.Request, resp kmsg.Response) error
 	return resp.ReadFrom(frame[4:])
 }
 
-// diagnoseConnectError returns the TLS or login failure behind an error of connectAndIdentify, or nil if there is none. A
-// listener of another protocol just hangs up, so the other protocols are tried. It sends no
-// credentials for that.
+// diagnoseConnectError returns the TLS or login failure that caused a connectAndIdentify error, or nil. A listener with a
+// different security protocol just disconnects, so it probes the other protocols, without sending credentials.
 func (s securityConfig) diagnoseConnectError(ctx context.Context, address string, err error) *securityError {
 	if r, ok := errors.AsType[*securityError](err); ok {
 		return r

@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// ShareStartOffsets is the start offsets of a share group, in the form of committed offsets. A start
-// offset is the first one that is unfinished, or negative if none has been chosen.
+// ShareStartOffsets holds a share group's start offsets in the format of committed offsets. A start offset is the offset of the
+// first record that the group has not finished, or negative if it is not initialized yet.
 type ShareStartOffsets struct {
 	kadm.FetchOffsetsResponse
 	// Lag is by topic and partition. It omits partitions whose lag the coordinator does not know.

@@ -200,8 +200,8 @@ func (c *Flags) registryClient(transport http.RoundTripper, options ...sr.Client
 	}))...)
 }
 
-// retryingTransport bounds a request, and repeats it after a 503, as during a change of leader.
-// It does not repeat a DELETE, since a second one fails if the first took effect.
+// retryingTransport applies a timeout to each request and retries it after HTTP 503, as happens during a leader change. It never
+// retries a DELETE, because the retry would fail if the first attempt took effect.
 type retryingTransport struct {
 	next    http.RoundTripper
 	timeout time.Duration

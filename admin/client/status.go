@@ -119,9 +119,9 @@ func firstStatusResponse(ctx context.Context, seeds []kmsg.Requestor, path strin
 	return nil, failed
 }
 
-// requestStatusOrHedge signals hedge, unless it is nil, when the next broker should be asked too.
-// A broker that answers an empty request gets a third of the remaining time. Every broker works
-// for each status request, so further requests would only slow a large one down.
+// requestStatusOrHedge requests a status from one broker, and signals hedge (if not nil) when the caller should also ask the next
+// broker. If the broker proves alive by answering an empty request, the signal waits for a third of the remaining time: each
+// status request makes work for all brokers, so duplicates would only slow down a large one.
 func requestStatusOrHedge(ctx context.Context, broker kmsg.Requestor, path string, hedge chan<- struct{}) (*report.StatusResponse, error) {
 	if hedge == nil {
 		return requestStatus(ctx, broker, path)

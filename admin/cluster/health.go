@@ -98,7 +98,8 @@ func FirstProblem(s *report.Cluster) *HealthProblem {
 	return &t
 }
 
-// DamagedObjectsProblem reports bad objects in the store. It ranks last, as they do not keep a node from stopping.
+// DamagedObjectsProblem reports damaged or missing objects in the object store. It has the lowest priority of all problems,
+// because stopping a node is still safe.
 func DamagedObjectsProblem(s *report.Cluster) *HealthProblem {
 	objects := 0
 	for _, n := range s.Nodes {

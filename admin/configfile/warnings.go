@@ -7,8 +7,8 @@ import (
 	"strandline/metadata/config"
 )
 
-// valueWarning matches a habit from shells, Windows or other formats that the server takes
-// literally. Such a value is valid, so it gets a warning and no error.
+// valueWarning detects shell, Windows or other foreign syntax in a config value, such as quotes or ~, which the server would take
+// literally. The value is still valid, so it causes a warning rather than an error.
 type valueWarning struct {
 	pattern *regexp.Regexp
 	text    string

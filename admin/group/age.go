@@ -112,9 +112,9 @@ func AddTimeLag(ctx context.Context, conn *client.Connection, wait time.Duration
 	}
 }
 
-// FindAbandoned returns the names of the groups that have no members and a growing lag: a
-// partition in which the group is behind has a record with a timestamp from since on.
-// It needs no right beyond those for the lag, and leaves out what it cannot learn within wait.
+// FindAbandoned returns the groups that have no members and a growing lag, meaning that a partition in which they lag has a
+// record with a timestamp at or after since. It needs only the ACLs for reading the lag, and omits groups that it cannot check
+// within wait.
 func FindAbandoned(ctx context.Context, conn *client.Connection, wait time.Duration, groups []Group, since time.Time) map[string]bool {
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
@@ -142,8 +142,8 @@ func FindAbandoned(ctx context.Context, conn *client.Connection, wait time.Durat
 	return abandoned
 }
 
-// chooseProbes takes the partition with the most lag of each group, then the second, and
-// so on. A partition without lag needs no probe.
+// chooseProbes selects the partitions in which to look up the age of the oldest unread record: first each group's most lagging
+// partition, then each group's second, and so on. It skips partitions without lag.
 func chooseProbes(groups []Group) (probes []*ageProbe) {
 	type ranked struct {
 		*Offset
@@ -211,7 +211,7 @@ func readProbes(ctx context.Context, leader kmsg.Requestor, topics kadm.TopicDet
 	}
 }
 
-// probeFetch asks for one probe of each partition, as a fetch names a partition once.
+// probeFetch builds a Fetch request with at most one probe per partition, because a Fetch can list a partition only once.
 func probeFetch(topics kadm.TopicDetails, probes []*ageProbe) (*kmsg.FetchRequest, map[topicPartition]*ageProbe) {
 	req, asked := kmsg.NewPtrFetchRequest(), map[topicPartition]*ageProbe{}
 	req.MinBytes, req.MaxBytes, req.MaxWaitMillis = 1, MaxAgeProbes*agePartitionBytes, int32(ageFetchWait.Milliseconds())
@@ -231,8 +231,8 @@ func probeFetch(topics kadm.TopicDetails, probes []*ageProbe) (*kmsg.FetchReques
 	return req, asked
 }
 
-// applyResponse reads a partition of a response. The markers of transactions are passed over: a
-// group that has read every record of a transactional topic still has a lag of 1.
+// applyResponse updates the probe from one partition of a Fetch response. It skips transaction markers, because a final marker
+// leaves a lag of 1 even for a group that has read every record.
 func (p *ageProbe) applyResponse(part *kmsg.FetchResponseTopicPartition, now time.Time) {
 	got, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: p.next, Topic: p.topic, Partition: p.partition}, part, kgo.DefaultDecompressor(), nil)
 	switch p.next = max(p.next, next); {

@@ -141,7 +141,7 @@ func DescribeGroups(ctx context.Context, conn *client.Connection, names []string
 	return groups, failed, nil
 }
 
-// describeEach puts each group into described or refused, unless the whole request fails.
+// describeEach returns each group's description in described, or its error in refused. err means the whole request failed.
 func describeEach(ctx context.Context, conn *client.Connection, names []string) (described map[string]Group, refused map[string]error, err error) {
 	described, refused = map[string]Group{}, map[string]error{}
 	if len(names) == 0 { // given no names, kadm would describe all groups

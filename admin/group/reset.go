@@ -239,7 +239,7 @@ func (r *resetRule) run(ctx context.Context, c *client.Flags, group string, comm
 		if result.IsNew, err = r.checkResettable(ctx, conn, group); err != nil {
 			return err
 		}
-		// A retry keeps the plan, or --shift-by could apply twice.
+		// A retry reuses the offsets computed by the first attempt. Otherwise --shift-by could be applied twice.
 		if planned == nil {
 			if planned, result.Skipped, err = r.plan(ctx, conn, group); err != nil {
 				return err

@@ -87,8 +87,8 @@ func FetchGroupOffsets(ctx context.Context, conn *client.Connection, group strin
 	return s.Fetched, s.Err
 }
 
-// setQueueLag corrects what addOffsets assumes: records after a start offset may be
-// finished, and a partition has no single reader.
+// setQueueLag corrects the result of addOffsets for a share group, in which records after the start offset may already be
+// acknowledged, and no single member owns a partition.
 func (d *Group) setQueueLag(lags map[string]map[int32]int64) {
 	d.TotalLag = 0
 	for i := range d.Offsets {

@@ -97,8 +97,8 @@ func streamsGroup(g kmsg.StreamsGroupDescribeResponseGroup, at Coordinator) Grou
 	return d
 }
 
-// dropAbsentPartitions corrects assignments in which a task reads topics with different partition counts:
-// the smaller topics lack its partition. If the counts are unknown, the lag reports the error.
+// dropAbsentPartitions removes nonexistent partitions from assignments. They appear when a Streams task reads topics with
+// different partition counts. If the counts cannot be read, the lag calculation reports the error.
 func dropAbsentPartitions(ctx context.Context, adm *kadm.Client, groups map[string]Group) {
 	var lists []*[]Assignment
 	names := kadm.TopicsSet{}

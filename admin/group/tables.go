@@ -19,8 +19,8 @@ func (d *Group) Table() string {
 	return topic
 }
 
-// FilterTableGroups drops the table writers' groups for topics that the caller may not describe, since the groups'
-// names reveal those topics. Visible offsets prove the right. On an error, it drops the unproven groups.
+// FilterTableGroups removes the groups of Iceberg table writers whose topic the caller may not describe, because the group name
+// reveals the topic. A group with visible offsets always stays. On an error, all unverified groups are removed.
 func FilterTableGroups(ctx context.Context, conn *client.Connection, wait time.Duration, groups []Group) ([]Group, error) {
 	doubtful := func(g Group) bool { return g.Table() != "" && len(g.Offsets) == 0 }
 	if !slices.ContainsFunc(groups, doubtful) {

@@ -10,8 +10,8 @@ import (
 	"unicode/utf8"
 )
 
-// Stdout and Stderr carry all that the commands print. They escape what a terminal would obey,
-// apart from line ends and tabs. Text that must stay on its line also needs SafeName or EscapeLine.
+// Stdout and Stderr are the writers for all command output. They escape terminal control characters other than newlines and tabs.
+// Text that must stay on one line also needs SafeName or EscapeLine.
 var Stdout, Stderr = NewEscapingWriter(os.Stdout), NewEscapingWriter(os.Stderr)
 
 // NewEscapingWriter returns a writer that escapes terminal control characters. It is safe for concurrent use.
@@ -54,7 +54,7 @@ func escape(text, kept string) []byte {
 	return out
 }
 
-// EscapeLine escapes a sentence that may quote other people's text, so that it stays one line.
+// EscapeLine escapes all control characters, including newlines, so that untrusted text prints as one line.
 func EscapeLine(text string) string { return string(escape(text, "")) }
 
 // EscapeError wraps an error so that its text passes through EscapeLine. It returns nil for nil.

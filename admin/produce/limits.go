@@ -28,7 +28,7 @@ const (
 	headerOverhead = 10
 )
 
-// TopicLimits says which batches a topic takes. A size of 0 is unknown.
+// TopicLimits holds the topic settings that decide whether a batch is accepted. A size of 0 means unknown.
 type TopicLimits struct {
 	compacted                  bool
 	messageBytes, segmentBytes int
@@ -79,7 +79,7 @@ func brokerDefaults(ctx context.Context, adm *kadm.Client, brokers kadm.BrokerDe
 	return nil
 }
 
-// limitsOf reads the settings of a topic, or their counterparts of a broker.
+// limitsOf extracts the batch limits from a topic's configs, or from the equivalent broker configs.
 func limitsOf(described kadm.ResourceConfigs) TopicLimits {
 	values := map[string]string{}
 	for _, r := range described {

@@ -55,8 +55,8 @@ type Node struct {
 	Answers  bool             `json:"answers"`
 	Replicas int              `json:"replicas"`
 	Leaders  int              `json:"leaders"`
-	// ReplicaLimit bounds ReplicasCounted, which leaves out internal topics. A node without a
-	// limit has neither.
+	// ReplicaLimit is the maximum for ReplicasCounted, the number of the node's replicas outside internal topics. Both are
+	// omitted if the node has no limit.
 	ReplicaLimit    int `json:"replicaLimit,omitempty"`
 	ReplicasCounted int `json:"replicasCounted,omitempty"`
 	// QuorumAddress and Directory identify the node in the metadata quorum.
@@ -77,7 +77,7 @@ type Node struct {
 	Unopened bool `json:"unopened,omitempty"`
 	// BadObjects counts the damaged and missing objects that the broker knows of. Others may know the same ones.
 	BadObjects int `json:"badObjects,omitempty"`
-	// BundleDeletionFails says that the broker keeps failing to delete expired bundles.
+	// BundleDeletionFails says that the broker keeps failing to delete expired bundles (objects of write.path=bucket topics).
 	BundleDeletionFails bool `json:"bundleDeletionFails,omitempty"`
 	// Drain is Draining or Drained for a node that `cluster drain` was asked to empty.
 	Drain string `json:"drain,omitempty"`
@@ -152,7 +152,7 @@ func (p *Partition) Longest() (best *SurvivingReplica, unknown []SurvivingReplic
 	best = new(slices.MaxFunc(usable, func(a, b SurvivingReplica) int {
 		return cmp.Or(cmp.Compare(a.LastEpoch, b.LastEpoch), cmp.Compare(a.EndOffset, b.EndOffset))
 	}))
-	// A log that retention has emptied has no epoch, but all below its end was committed.
+	// A log emptied by retention has no last leader epoch, but every offset below its end offset was committed.
 	for _, c := range usable {
 		if c.LastEpoch == cluster.NoLeaderEpoch && c.EndOffset > best.EndOffset {
 			best = &c

@@ -2,7 +2,7 @@ package report
 
 import "strandline/internal/cluster"
 
-// TierCompaction is the compaction of a partition's objects, as its leader sees it.
+// TierCompaction is the state of log compaction for a partition's segments in the object store, as reported by its leader.
 type TierCompaction struct {
 	// LiveBytes, DeadBytes and UnindexedBytes add up to the stored batches.
 	LiveBytes      int64          `json:"liveBytes"`
@@ -10,7 +10,7 @@ type TierCompaction struct {
 	UnindexedBytes int64          `json:"unindexedBytes"`
 	Tombstones     int64          `json:"tombstones"`
 	IndexedOffset  cluster.Offset `json:"indexedOffset"`
-	// UnreadableBatches have malformed records. They are kept whole, and escape erasure.
+	// UnreadableBatches counts batches with malformed records. Compaction keeps them whole and never erases their records.
 	UnreadableBatches int64 `json:"unreadableBatches,omitempty"`
 
 	// Activity is a code for compaction's next step, or for why it is idle. Detail is the readable form.
@@ -37,7 +37,7 @@ type LocalCompaction struct {
 	EndOffset      cluster.Offset `json:"endOffset"` // later records may not be compacted yet
 }
 
-// CompactionNotRequested is the activity of a tiered topic that only a broker default makes compacted.
+// CompactionNotRequested is the Activity of a tiered topic that inherits cleanup.policy=compact from the broker's defaults.
 const CompactionNotRequested = "not_requested"
 
 // CompactionFailure is a compaction step that failed and is tried again.

@@ -35,7 +35,7 @@ type QueueWork struct {
 	Dropped     int64 `json:"dropped"`
 	// DeadLetterTopic is empty if the group has none, or if the caller may not describe it.
 	DeadLetterTopic string `json:"deadLetterTopic,omitempty"`
-	// DeadLetterError says why dead letters wait, and SaveError why nothing is delivered.
+	// DeadLetterError says why writing to the dead-letter topic fails. SaveError says why no records are delivered.
 	DeadLetterError string `json:"deadLetterError,omitempty"`
 	SaveError       string `json:"saveError,omitempty"`
 }

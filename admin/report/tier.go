@@ -23,10 +23,10 @@ type Tier struct {
 	// In a cluster, Brokers has each broker's view, and Store and Cache are the totals.
 	Brokers    []BrokerTier       `json:"brokers,omitempty"`
 	Unanswered []UnansweredBroker `json:"unanswered,omitempty"`
-	// Brokers send each other Usage, and clients get Cost. Both need a bucket.
+	// Brokers is sent between brokers, and Cost to clients. Both are set only if the object store is a bucket.
 	Usage *StoreUsage       `json:"usage,omitempty"`
 	Cost  *billing.Estimate `json:"cost,omitempty"`
-	// Brokers send each other ZoneUsage, and clients get Zones. Both need broker.rack.
+	// Brokers is sent between brokers, and Zones to clients. Both are set only if broker.rack is configured.
 	ZoneUsage *ZoneUsage `json:"zoneUsage,omitempty"`
 	Zones     *Zones     `json:"zones,omitempty"`
 }
@@ -101,7 +101,7 @@ type TierSegment struct {
 	State      string         `json:"state"`
 }
 
-// Upload says when a partition's next segment leaves for the store.
+// Upload says when a partition's next segment will be uploaded to the object store.
 type Upload struct {
 	NextUpload string `json:"nextUpload"`
 	// The active segment is sealed at whichever of these two limits comes first.
@@ -121,7 +121,7 @@ type ZoneUsage struct {
 	billing.ZoneReading
 	Prices config.Prices `json:"prices"`
 	Bucket config.Bucket `json:"bucket"`
-	// PutsFail and GetsFail say that the broker now avoids the store for bundles.
+	// PutsFail and GetsFail say that store writes or reads fail, so the broker bypasses the store for write.path=bucket.
 	PutsFail bool `json:"putsFail,omitempty"`
 	GetsFail bool `json:"getsFail,omitempty"`
 }
@@ -153,7 +153,7 @@ type Backup struct {
 	MetadataError string `json:"metadataError,omitempty"`
 }
 
-// UncoveredTopic is a topic whose records may stay out of the store for any time.
+// UncoveredTopic is a topic with no time limit for copying its records to the object store.
 type UncoveredTopic struct {
 	Topic  string `json:"topic"`
 	Reason string `json:"reason"`

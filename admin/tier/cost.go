@@ -62,7 +62,7 @@ func BillOf(e *billing.Estimate) Bill {
 	return bill
 }
 
-// costNotes say what an estimate rests on and what it lacks.
+// costNotes returns sentences that state the assumptions and omissions of a cost estimate.
 func costNotes(e *billing.Estimate) []string {
 	notes := []string{"Storage is priced at its present size."}
 	if e.ObservedSeconds > 0 {

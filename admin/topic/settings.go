@@ -52,7 +52,7 @@ func (s Settings) layers() config.Layers {
 		if config.Source(c.Source) == config.SourceTopic {
 			l.Topic[c.Key] = c.MaybeValue()
 		} else if c.Key == "remote.storage.enable" {
-			// An override hides this default. Its removal then counts as turning the tier off.
+			// A topic override hides the broker's default, so removing the override is treated as disabling tiering.
 			l.TieredByDefault = c.MaybeValue() == "true"
 		}
 		for _, synonym := range c.Synonyms {

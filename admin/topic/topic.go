@@ -78,9 +78,8 @@ func Create(ctx context.Context, c *client.Flags, name string, partitions int32,
 // IDText is a topic id as Kafka writes it.
 func IDText(id kadm.TopicID) string { return cluster.TopicID(id).String() }
 
-// guardInternalTopic runs before a topic is deleted or gets partitions. Coordinators find an
-// id by its hash over the partitions of their topic, so either change loses their state.
-// The broker allows both, as Apache Kafka does.
+// guardInternalTopic checks a request to delete a coordinator's internal topic or add partitions to it. Coordinators map ids to
+// that topic's partitions by hash, so either change loses their state. The broker allows both, as Apache Kafka does.
 func guardInternalTopic(c *client.Flags, name string, force bool) error {
 	switch loss := InternalTopicWarning(name); {
 	case name == cluster.TransactionsTopic && !force:

@@ -147,8 +147,8 @@ func (t TrimOptions) Preview(ctx context.Context, c *client.Flags, name string) 
 	return plan, err
 }
 
-// planPartitionTrims lists the end offsets before it looks up the timestamp. A record that arrives meanwhile is
-// thus never deleted as too old.
+// planPartitionTrims computes each partition's new log start offset. It lists the end offsets before it looks up the timestamp,
+// so that a record that arrives in between is never deleted as too old.
 func planPartitionTrims(ctx context.Context, adm *kadm.Client, name string, partitions []int32, before client.Position) (cuts []PartitionTrim, _ error) {
 	// A leader that does not answer matters only for its own partitions.
 	starts, startErr := adm.ListStartOffsets(ctx, name)

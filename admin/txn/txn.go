@@ -112,8 +112,8 @@ func noTxnCoordinator(partition int32) error {
 		kerr.CoordinatorNotAvailable.Message, partition, cluster.TransactionsTopic)}
 }
 
-// listTxnsOf asks one coordinator. ListTransactions does not say which partitions it
-// covers, so the broker must report the given leaderships before and after the request.
+// listTxnsOf lists the transactional ids of one coordinator. ListTransactions does not say which transaction log partitions it
+// covers, so the broker must report the expected leaders and epochs both before and after the request.
 func listTxnsOf(ctx context.Context, broker kmsg.Requestor, filter kmsg.ListTransactionsRequest, leaderships map[int32]leadership) (ids []string, err error) {
 	agrees := func() error {
 		own, err := txnCoordinators(ctx, broker)

@@ -51,7 +51,7 @@ type Config struct {
 	// Handlers are further paths, e.g. "/tier/status".
 	Handlers map[string]http.Handler
 	Logger   *slog.Logger
-	// Sockets, if set, returns a lower limit on open connections. It must return at least 1.
+	// Sockets, optionally returns a maximum of open connections that is stricter than socketsMax. It must return at least 1.
 	Sockets func() int
 
 	// Keys is the TLS key store for https addresses. With Keys or a Token, only health probes need no credentials.
@@ -59,11 +59,11 @@ type Config struct {
 	Token string
 	// Principals limits the client certificates that are admitted. Empty admits every trusted one.
 	Principals []string
-	// Hosts are the names that a loopback address answers to without Keys or a Token.
+	// Hosts are the Host header values that a loopback listener accepts when neither Keys nor Token is set.
 	Hosts Hosts
 
-	// Console, if set, serves / and /console/. It is outside the check of the token and the
-	// certificate, unless GuardConsole is set. It bounds its own requests.
+	// Console, optionally serves / and /console/. Its requests skip the token and certificate checks unless GuardConsole is
+	// set. It must limit its concurrent requests itself.
 	Console      http.Handler
 	GuardConsole bool
 

@@ -11,7 +11,7 @@ import (
 	"strandline/metadata/config"
 )
 
-// Hosts are the names of this node that a request's Host may have, besides localhost.
+// Hosts lists the host names, besides localhost, that are accepted in a request's Host header.
 type Hosts []string
 
 // HostsOf returns the machine's name, the hosts of all listeners, and console.hosts.

@@ -22,11 +22,9 @@ import (
 // produceState is one produce request and its response. It is reused, so that a
 // small request costs few allocations.
 //
-// Versions: 0 to 2 carry message sets of the old formats, and are advertised
-// and refused, as Apache Kafka 4 does, unless compat.legacy.clients is set; 3 to
-// 8 name topics and have no tags; 8 adds the records that were refused; 10 names
-// the leader where it is another; 11 knows TRANSACTION_ABORTABLE; 12 adds the partitions
-// to the transaction; 13 names topics by id.
+// Versions: v0-v2 carry legacy message sets; as in Kafka 4 they are advertised but refused, unless compat.legacy.clients is
+// set. v3-v8 use topic names and have no tagged fields. v8 reports per-record errors, v10 returns the current leader, v11 adds
+// TRANSACTION_ABORTABLE, v12 implicitly adds partitions to the transaction, and v13 uses topic ids.
 type produceState struct {
 	req         kmsg.ProduceRequest
 	resp        kmsg.ProduceResponse
@@ -42,7 +40,7 @@ type produceState struct {
 	inbound  *inboundProduce
 	// Set only for a deferred response.
 	deadline time.Time
-	// holding: batches wait for disk space, at most until holdUntil.
+	// holding is true while batches wait for disk space, which they do until holdUntil at the latest.
 	holding   bool
 	holdUntil time.Time
 }
@@ -114,7 +112,7 @@ func (h *Handler) produce(ctx context.Context, c call, out *wire.Out) (DeferredR
 	return p, nil
 }
 
-// topic finds the i-th topic of the request, if its records may be appended.
+// topic returns the request's i-th topic, or an error code if the request may not write to it.
 func (p *produceState) topic(img *image.Image, i int) (*image.Topic, int16) {
 	switch from := &p.req.Topics[i]; {
 	case p.deniedCode != codeNone:
@@ -240,7 +238,7 @@ func (h *Handler) appendOne(p *produceState, topic *image.Topic, records []byte,
 	})
 	if err != nil {
 		if lacksSpace(err) {
-			copy(records, header[:]) // Append may have set offset, epoch and time
+			copy(records, header[:]) // restore the header: Append may have set offset, epoch and time
 			return nil, err
 		}
 		h.setProduceError(result, err)

@@ -40,7 +40,7 @@ func (p *produceState) prepareForward(topic *image.Topic, at partitionAck, recor
 	switch {
 	case !ok:
 		out = outcome{code: cmp.Or(code, codeNotLeaderOrFollower)}
-	case held != nil: // the batch must not overtake those held from before the topic became a bucket topic
+	case held != nil: // do not overtake batches that have waited for disk space since before write.path changed
 		out = errorOutcome(codeNotEnoughReplicas, held.Error())
 	case out.code == codeNone && !p.hasValidAcks():
 		out = outcome{code: codeInvalidRequiredAcks}
@@ -55,8 +55,8 @@ func (p *produceState) prepareForward(topic *image.Topic, at partitionAck, recor
 	}
 	p.h.cfg.Conversions.add(conversionUp, prepared.Upgraded)
 	p.h.cfg.Conversions.add(conversionCodec, prepared.Recompressed)
-	// Under transaction version 2, the producer epoch refuses a late batch, and a timely one
-	// may arrive before the last transaction's marker.
+	// With transaction version 2, the producer epoch already fences a batch of a finished transaction, and a valid batch of the
+	// next transaction may arrive before the previous one's marker.
 	if p.req.Version >= produceAddsPartitionsVersion {
 		prepared.Arrival.End = cluster.NoOffset
 	}
@@ -137,8 +137,8 @@ type inboundProduce struct {
 	batches  []forward.Batch
 }
 
-// topic returns the topic of a batch, unless the forwarding broker has left the ISR (B11).
-// Its write may then be so late that the client has sent it again, and more after it.
+// topic returns the topic of a forwarded batch, or an error code if the forwarding broker has left the ISR (B11). Such a write
+// may be so delayed that the client has already retried it and sent newer batches.
 func (in *inboundProduce) topic(img *image.Image, batch int) (*image.Topic, int16) {
 	if t, p, ok := img.Partition(in.batches[batch].TP); ok && slices.Contains(p.ISR, in.receiver) {
 		return t, codeNone

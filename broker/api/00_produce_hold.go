@@ -25,9 +25,9 @@ const (
 	diskFullHoldMax = 25 * time.Second
 	// holdRetryInterval is how often batches that wait for disk space are retried.
 	holdRetryInterval = 50 * time.Millisecond
-	// holdPause is how long a connection refuses batches on a full disk at once, after it has
-	// refused held ones. Requests that arrive that soon were sent before the refusal, and must
-	// not overtake its retry. It is shorter than the clients' pause before a retry.
+	// holdPause is how long, after refusing batches that waited for disk space, a connection refuses new ones without waiting.
+	// Requests that arrive that soon were sent before the refusal, and must not overtake the client's retry. It is shorter than
+	// the clients' retry back-off.
 	holdPause = 50 * time.Millisecond
 	// holdBytesMax is how many bytes may wait for disk space before their connection stops reading.
 	holdBytesMax = 4 << 20
@@ -138,15 +138,15 @@ func (q *heldBatchQueue) retry() map[cluster.TopicPartition]error {
 	return blocked
 }
 
-// has reports whether a batch of p is held. p is the oldest open request.
+// has reports whether a batch of p is waiting for disk space. p must be the connection's oldest unanswered request.
 func (q *heldBatchQueue) has(p *produceState) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return len(q.batches) > 0 && q.batches[0].produce == p
 }
 
-// refuseAll answers all held batches with an error. It never refuses only some: the
-// others would overtake the retries of those.
+// refuseAll fails every batch that waits for disk space. Failing only some would let the rest be appended ahead of the client's
+// retries.
 func (q *heldBatchQueue) refuseAll() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -184,8 +184,8 @@ func (p *produceState) awaitDiskSpace(ctx context.Context) {
 	}
 }
 
-// RequestArrived is called before a request waits for the connection's earlier ones. A
-// request that can free disk space must not wait behind batches that wait for it.
+// RequestArrived is called when a request arrives, before it waits for the connection's earlier requests. It keeps a request
+// that can free disk space from queuing behind batches that are waiting for disk space.
 func (c *Conn) RequestArrived(key int16) {
 	switch key {
 	case wire.KeyDeleteRecords, wire.KeyDeleteTopics, wire.KeyAlterConfigs, wire.KeyIncrementalAlterConfigs, wire.KeyAlterReplicaLogDirs:

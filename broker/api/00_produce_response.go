@@ -165,7 +165,7 @@ func setTimedOut(result *kmsg.ProduceResponseTopicPartition) {
 	result.BaseOffset, result.LogAppendTime, result.LogStartOffset = -1, -1, -1
 }
 
-// Abandon drops the response; the appends stay, held batches are dropped.
+// Abandon discards the response and the batches still waiting for disk space. Completed appends are not undone.
 func (p *produceState) Abandon() {
 	if p.holding {
 		p.call.holds.refuseAll()

@@ -22,7 +22,7 @@ const (
 	produceAddsPartitionsVersion = 12
 )
 
-// TxnVerifier asks the coordinator of a transactional id; see txnroute.Router.
+// TxnVerifier checks with the transaction coordinator that partitions belong to a transaction; see txnroute.Router.
 type TxnVerifier interface {
 	Verify(ctx context.Context, v txnroute.Verification) []error
 }
@@ -36,7 +36,7 @@ type txnBatch struct {
 	refusal   outcome
 }
 
-// authorizeTxnID checks the right to the transactional id of a request with a transactional batch.
+// authorizeTxnID checks the ACLs of the transactional id, if the request has a transactional batch.
 func (h *Handler) authorizeTxnID(p *produceState) int16 {
 	if h.cfg.Authorizer == nil || p.req.TransactionID == nil {
 		return codeNone
@@ -81,8 +81,8 @@ func (h *Handler) verifyTxn(ctx context.Context, p *produceState, img *image.Ima
 	}
 }
 
-// collectTxnBatches fills p.txn and returns its batches in request order. It leaves out those
-// that appendOne refuses anyway, and those that their leader verifies.
+// collectTxnBatches fills p.txn with the transactional batches and returns them in request order. It skips batches that
+// appendOne will refuse anyway, and forwarded batches, which the partition leader verifies.
 func (p *produceState) collectTxnBatches(img *image.Image) (batches []*txnBatch) {
 	p.txn = map[cluster.TopicPartition]*txnBatch{}
 	for i := range p.req.Topics {

@@ -25,9 +25,9 @@ const remoteCacheWait = 10 * time.Millisecond
 
 // fetchState is one fetch request in progress. It is pooled.
 //
-// Versions: 4 to 12 name topics, later ones by id (13); 5 adds the log start
-// offset, 7 sessions, 9 leader epochs, 11 racks, 12 tags and diverging epochs,
-// 15 moves the replica id into a tag, 16 names the leader where it is another.
+// Versions: v4-v12 use topic names, and v13 and later topic ids. v5 adds the log start offset, v7 sessions, v9 leader epochs,
+// v11 racks, and v12 tagged fields and diverging epochs. v15 moves the replica id into a tagged field, and v16 returns the
+// current leader to a client that asked the wrong broker.
 type fetchState struct {
 	h                 *Handler
 	call              call

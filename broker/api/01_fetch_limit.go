@@ -9,10 +9,9 @@ import (
 	"strandline/internal/ratelimit"
 )
 
-// remoteReservation is a connection's place in the queue of Config.RemoteFetchLimit. It lasts
-// from fetch to fetch until remote data is served. Otherwise a consumer with fetches that
-// end early, because its local partitions have data, would never reach the head of the
-// queue. Only Complete uses it, which runs for one request of a connection at a time.
+// remoteReservation is a connection's place in the wait queue of Config.RemoteFetchLimit. It is kept across fetches until
+// remote data is served. Otherwise a consumer whose fetches return early with local data would never reach the head of the
+// queue. It needs no lock: only Complete uses it, for one request of a connection at a time.
 type remoteReservation struct {
 	turn *ratelimit.Turn
 	stop func() bool // cancels the callback that drops the reservation when the connection closes

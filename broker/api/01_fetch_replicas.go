@@ -27,9 +27,8 @@ func codeForFollower(p *image.Partition, id cluster.BrokerID) int16 {
 	return codeClusterAuthorizationFailed
 }
 
-// redirectToRack reports whether the leader sends the consumer to an in-sync replica in the
-// consumer's rack (KIP-392). It then drops the records that were read. A consumer that
-// Metadata already sends to its zone is not redirected as well.
+// redirectToRack reports whether the consumer is redirected to an in-sync replica in its rack (KIP-392), and if so discards the
+// records already read. A consumer that Metadata responses already route to its own zone is not redirected.
 func (f *fetchState) redirectToRack(p *fetchPartition) bool {
 	self, r := &f.h.cfg.Broker, &p.result
 	if !self.RackAwareReads || f.req.Rack == "" || f.req.Rack == self.Rack ||

@@ -10,8 +10,8 @@ import (
 	"strandline/internal/cluster"
 )
 
-// write encodes the response, which is made here and not by kmsg because its
-// records are file regions. It takes over every region (A1).
+// write encodes the Fetch response by hand, because kmsg cannot encode records that are file regions. It takes ownership of
+// every region (A1).
 func (f *fetchState) write(out *wire.Out) {
 	e := fetchEncoder{f: f, out: out, version: f.req.Version, flexible: f.req.Version >= 12}
 	throttled := !f.call.Quota.ChargeFetch(f.bytes)

@@ -11,13 +11,12 @@ import (
 	"strandline/metadata/image"
 )
 
-// steerFetch lets an in-sync follower of a bucket topic serve a consumer, and sends the
-// consumer away once if this broker has ceased to be its advertised leader. Only the
-// connection's reader calls it.
+// steerFetch lets an in-sync follower of a bucket topic serve a consumer. If Metadata no longer advertises this broker to the
+// consumer as leader, it refuses one fetch so that the consumer refreshes. Only the connection's reader calls it.
 //
-// A consumer that sends a leader epoch needs no help: the epoch rises with each change of
-// the advertised leader. A consumer that comes back, or was never sent to this broker, is
-// served. Its Metadata requests may show another zone, so a refusal could repeat for ever.
+// A consumer that sends a leader epoch is not refused here, since the epoch rises whenever the advertised leader changes. Nor
+// is one that returns, or was never routed to this broker: its Metadata requests may be attributed to another zone, so the
+// refusal could repeat for ever.
 func steerFetch(f *fetchState, p *fetchPartition) {
 	if p.topic.Bucket() && f.h.answersForLeader(p.topic, p.key.Partition) {
 		p.read.AnyReplica, p.read.PastEnd = true, true
@@ -27,8 +26,8 @@ func steerFetch(f *fetchState, p *fetchPartition) {
 	}
 }
 
-// noLongerAdvertised reports, once, that Metadata has stopped giving this client this broker as the
-// leader of a partition that it has fetched.
+// noLongerAdvertised reports whether Metadata used to advertise this broker to the client as the leader of a fetched partition,
+// but no longer does. It returns true only once per change.
 func (h *Handler) noLongerAdvertised(c *call, img *image.Image, t *image.Topic, index int32) bool {
 	if !t.Bucket() && !c.from.Steered || len(t.Partitions[index].Replicas) == 1 {
 		return false

@@ -41,7 +41,7 @@ func (h *Handler) listOffsets(ctx context.Context, c call, req *kmsg.ListOffsets
 		t := kmsg.NewListOffsetsResponseTopic()
 		t.Topic = asked.Topic
 		topic, code := h.permittedTopic(c, access.Describe, img, false, asked.Topic, [16]byte{})
-		// The slice has its final size: lookups write into it.
+		// Allocate the full capacity now, because concurrent lookups hold pointers into the slice.
 		t.Partitions = make([]kmsg.ListOffsetsResponseTopicPartition, 0, len(asked.Partitions))
 		for j := range asked.Partitions {
 			a := &asked.Partitions[j]
@@ -128,7 +128,7 @@ func (h *Handler) listOffset(ctx context.Context, req *kmsg.ListOffsetsRequest, 
 		p.ErrorCode = code
 		return
 	}
-	// A replica's own refusal comes first, because it may be about the leader epoch.
+	// Prefer the replica's own error to a lost-leadership error, because it may report a leader epoch mismatch.
 	deposed := req.ReplicaID == -1 && h.mayHaveLostLeadership(topic, asked.Partition)
 	if req.Version == 0 && !deposed {
 		h.offsetsBefore(req, asked, replica, p)

@@ -25,9 +25,8 @@ const (
 
 // metadata lists brokers and topics.
 //
-// Versions: 0 has no null list, empty means all; 1 to 9 take null for all; 4
-// adds whether to create; 8 to 10 the cluster's operations; 10 topic ids, which
-// 12 may ask by; 13 a top-level code.
+// Versions: an empty topic list requests all topics in v0, and a null list does in later versions. v4 adds the auto-create
+// flag, v8-v10 the cluster's authorized operations, v10 topic ids (usable in requests from v12), and v13 a top-level error.
 func (h *Handler) metadata(_ context.Context, c call, req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
 	img := h.cfg.Cluster.Image()
 	resp := kmsg.NewPtrMetadataResponse()
@@ -190,7 +189,7 @@ func (h *Handler) describeTopic(img *image.Image, t *image.Topic, c call, req *k
 	return m
 }
 
-// leaderFor is a partition's leader as clients of a listener may see it.
+// leaderFor returns the leader id and error code to report to clients of the given listener.
 func leaderFor(img *image.Image, leader cluster.BrokerID, listener string) (int32, int16) {
 	if leader == cluster.NoBroker {
 		return int32(cluster.NoBroker), codeLeaderNotAvailable

@@ -8,8 +8,8 @@ import (
 	"strandline/metadata/image"
 )
 
-// CommandClientID is the client id of the strandline commands. Metadata lists no
-// fenced broker for it, because the commands ask and place replicas on all listed ones.
+// CommandClientID is the client id of the strandline CLI. Metadata responses to it omit fenced brokers, because the CLI sends
+// requests to, and places replicas on, every listed broker.
 const CommandClientID = "strandline-cli"
 
 // fenceTimes records when this node saw each broker become fenced.
@@ -51,6 +51,6 @@ func (h *Handler) listsBroker(img *image.Image, b *image.Broker, clientID []byte
 	h.fenced.mu.Lock()
 	defer h.fenced.mu.Unlock()
 	at, seen := h.fenced.at[b.ID]
-	// A zero time means that the image is ahead of BrokersChanged.
+	// A zero time means that the broker was fenced so recently that BrokersChanged has not recorded it yet.
 	return seen && (at.IsZero() || time.Since(at) < h.cfg.Broker.SessionTimeout)
 }

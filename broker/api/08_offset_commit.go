@@ -15,10 +15,9 @@ import (
 
 // offsetCommit stores offsets of a group.
 //
-// Versions: 0 and 1, for clients older than Kafka 4, have no retention, and 0 no
-// member; 1 alone has times of the commit, which nothing uses any more; 2 to 4 say
-// how long to keep the offsets; 6 adds leader epochs, 7 static members, 9 member
-// epochs of KIP-848 groups, 10 names topics by id.
+// Versions: v0 and v1 serve clients older than Kafka 4. v0 has no member id, and only v1 has commit timestamps, which are
+// ignored. Only v2-v4 have a retention time. v6 adds leader epochs, v7 static members, v9 KIP-848 member epochs, and v10 topic
+// ids.
 func (h *Handler) offsetCommit(ctx context.Context, c call, req *kmsg.OffsetCommitRequest) *kmsg.OffsetCommitResponse {
 	img := h.cfg.Cluster.Image()
 	byID := req.Version >= 10

@@ -15,10 +15,9 @@ import (
 // offsetFetch reads committed offsets. Where nothing is committed the offset is
 // -1, the leader epoch -1 and the metadata "", never null.
 //
-// Versions: 0, for clients older than Kafka 4, and 1 have no error but those of
-// partitions; 2 can ask for all offsets; 5 adds leader epochs; 7 may refuse what
-// an open transaction is about to change; 8 asks for several groups; 9 says which
-// member of a KIP-848 group asks; 10 names topics by id.
+// Versions: v0 (for clients older than Kafka 4) and v1 have only per-partition errors. v2 can request all offsets, v5 adds
+// leader epochs, v7 can require stable offsets, v8 batches several groups, v9 identifies the KIP-848 member, and v10 uses topic
+// ids.
 func (h *Handler) offsetFetch(ctx context.Context, c call, req *kmsg.OffsetFetchRequest) *kmsg.OffsetFetchResponse {
 	img := h.cfg.Cluster.Image()
 	resp := kmsg.NewPtrOffsetFetchResponse()

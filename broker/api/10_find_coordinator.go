@@ -26,12 +26,10 @@ const (
 		"incompatible broker. See the broker logs for more details."
 )
 
-// findCoordinator names the broker that coordinates a group or a transactional id:
-// the leader of the partition that keeps it, as clients of the same listener see
-// it. The first request of each kind creates its topic.
+// findCoordinator returns the coordinator of a group or transactional id: the leader of the internal topic partition that
+// stores it, with its endpoint on the client's listener. The first request of each key type creates that internal topic.
 //
-// Versions: 1 asks for a transactional id too, 4 for many keys, 6 for share groups. Keys
-// of the share coordinator are refused.
+// Versions: v1 adds transactional ids, v4 batches of keys, and v6 share coordinator keys, which are refused.
 func (h *Handler) findCoordinator(ctx context.Context, c call, req *kmsg.FindCoordinatorRequest) *kmsg.FindCoordinatorResponse {
 	resp := kmsg.NewPtrFindCoordinatorResponse()
 	kind := req.CoordinatorType

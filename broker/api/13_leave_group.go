@@ -11,8 +11,8 @@ import (
 
 // leaveGroup removes members from a group.
 //
-// Versions: before 3 it is one member, whose error is that of the response; 3
-// names several, also static ones by their instance id; 5 adds reasons.
+// Versions: before v3 a request has one member, whose error is the top-level error. v3 takes several members, including static
+// ones by instance id. v5 adds a reason for leaving.
 func (h *Handler) leaveGroup(ctx context.Context, _ call, req *kmsg.LeaveGroupRequest) *kmsg.LeaveGroupResponse {
 	leave := group.LeaveRequest{Members: make([]group.LeavingMember, 0, max(1, len(req.Members)))}
 	if req.Version < 3 {

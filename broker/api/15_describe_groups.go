@@ -13,8 +13,7 @@ import (
 
 // describeGroups shows classic groups with their members.
 //
-// Versions: a group that is not there is Dead, and from 6 on an error; 3 can ask
-// what the client may do.
+// Versions: an unknown group is reported as Dead, and from v6 as an error. v3 adds the authorized operations.
 func (h *Handler) describeGroups(ctx context.Context, c call, req *kmsg.DescribeGroupsRequest) *kmsg.DescribeGroupsResponse {
 	resp := kmsg.NewPtrDescribeGroupsResponse()
 	req.Groups = distinct(req.Groups)

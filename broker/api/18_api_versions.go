@@ -44,7 +44,7 @@ func (h *Handler) checkClient(req *kmsg.ApiVersionsRequest) int16 {
 	if req.Version < 5 {
 		return codeNone
 	}
-	// KIP-1242: a client that meant another cluster or node is told so.
+	// KIP-1242: return an error if the client expected to reach a different cluster or node.
 	if (req.ClusterID == nil) != (req.NodeID == -1) {
 		return codeInvalidRequest // the cluster id and the node id must be set together
 	}

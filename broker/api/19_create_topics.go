@@ -16,8 +16,8 @@ import (
 
 // createTopics creates topics, each independently; with validate_only it only says what would happen.
 //
-// Versions: 4 takes -1 for the defaults of counts, 5 returns the topic's
-// settings, 7 its id.
+// Versions: v4 accepts -1 for the default partition count and replication factor. v5 returns the topic's configuration, and v7
+// its id.
 func (h *Handler) createTopics(ctx context.Context, c call, req *kmsg.CreateTopicsRequest) *kmsg.CreateTopicsResponse {
 	ctx, cancel := h.withTimeout(ctx, req.TimeoutMillis)
 	defer cancel()
@@ -34,7 +34,7 @@ func (h *Handler) createTopics(ctx context.Context, c call, req *kmsg.CreateTopi
 		t := &req.Topics[i]
 		out := kmsg.NewCreateTopicsResponseTopic()
 		out.Topic, out.NumPartitions, out.ReplicationFactor = t.Topic, -1, -1
-		out.Configs = []kmsg.CreateTopicsResponseTopicConfig{} // null would say that describing is not allowed
+		out.Configs = []kmsg.CreateTopicsResponseTopicConfig{} // null would mean that the client may not describe the configs
 		if count[t.Topic] > 1 {
 			if count[t.Topic] == duplicateNameAnswered {
 				continue

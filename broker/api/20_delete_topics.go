@@ -122,8 +122,8 @@ func (h *Handler) checkDelete(version int16, t kmsg.DeleteTopicsRequestTopic, re
 	return outcome{}
 }
 
-// authorizeDelete refuses a topic that the caller may not delete. A caller that may
-// describe it learns the name of an id, and that a name is unknown.
+// authorizeDelete refuses a topic that the caller may not delete. Only a caller with Describe permission is told the name that
+// belongs to a topic id, or that a named topic does not exist.
 func (h *Handler) authorizeDelete(c call, img *image.Image, ref request.TopicRef, out *kmsg.DeleteTopicsResponseTopic) outcome {
 	rights := h.rights(c)
 	if rights.Has(access.Delete, access.Cluster, access.ClusterName) {
@@ -132,7 +132,7 @@ func (h *Handler) authorizeDelete(c call, img *image.Image, ref request.TopicRef
 	name := ref.Name
 	t, code := topicFor(img, name == "", name, ref.ID)
 	switch {
-	case code == codeUnknownTopicID: // the controller may know the id, but its name is unchecked
+	case code == codeUnknownTopicID: // refuse it here: without the topic's name, its ACLs cannot be checked
 		return errorOutcome(code, textUnknownTopicID)
 	case code == codeNone:
 		name = t.Name

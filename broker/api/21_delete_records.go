@@ -70,7 +70,7 @@ func (h *Handler) deleteRecords(ctx context.Context, c call, req *kmsg.DeleteRec
 }
 
 func (h *Handler) deleteRecordsBefore(ctx context.Context, replica Partition, topic string, asked *kmsg.DeleteRecordsRequestTopicPartition) (int64, int16) {
-	// -1 is the high watermark; nothing else below 0 is an offset.
+	// The only valid negative offset is -1, which means the high watermark.
 	if asked.Offset < int64(cluster.NoOffset) {
 		return int64(cluster.NoOffset), codeOffsetOutOfRange
 	}

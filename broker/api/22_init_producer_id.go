@@ -25,9 +25,8 @@ type producerIDBlock struct {
 // initProducerID gives an idempotent producer an id of its own. A transactional
 // producer gets its id and a new epoch from its coordinator.
 //
-// Versions: 3 and later name the id that the producer has; without a
-// transactional id it gets a new one all the same. 4 knows PRODUCER_FENCED. 6 adds
-// two-phase commit and is not advertised, as in Kafka; see initProducerIDOrTwoPhase.
+// Versions: from v3 the request carries the producer's current id, but a non-transactional producer still gets a new one. v4
+// adds PRODUCER_FENCED. v6 adds two-phase commit and, as in Kafka, is not advertised; see initProducerIDOrTwoPhase.
 func (h *Handler) initProducerID(ctx context.Context, c call, req *kmsg.InitProducerIDRequest) *kmsg.InitProducerIDResponse {
 	resp := kmsg.NewPtrInitProducerIDResponse()
 	resp.ProducerID, resp.ProducerEpoch = int64(cluster.NoProducerID), int16(cluster.NoProducerEpoch)
@@ -83,7 +82,7 @@ func (h *Handler) NewProducerID(ctx context.Context) (cluster.ProducerID, error)
 	case <-ctx.Done():
 		return 0, ctx.Err()
 	}
-	// After a recovery, restored logs may hold the ids of an earlier block.
+	// Get a new block if this one is used up or predates a recovery, since restored logs may already use its ids.
 	if h.ids.left == 0 || h.cfg.Cluster.Image().NextProducerID()-h.ids.next >= cluster.ProducerIDGap {
 		block, err := submitToController[request.ProducerIDBlock](ctx, h, request.AllocateProducerIDs{
 			Broker: cluster.BrokerID(h.cfg.Broker.NodeID), Epoch: h.cfg.BrokerEpoch(),

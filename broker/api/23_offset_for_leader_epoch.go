@@ -12,7 +12,7 @@ import (
 
 // offsetForLeaderEpoch tells where leader epochs ended.
 //
-// Versions: 3 adds the replica. A request without one is a consumer's.
+// Versions: v3 adds the replica id. A request without one is treated as coming from a consumer.
 func (h *Handler) offsetForLeaderEpoch(ctx context.Context, c call, req *kmsg.OffsetForLeaderEpochRequest) *kmsg.OffsetForLeaderEpochResponse {
 	img := h.cfg.Cluster.Image()
 	resp := kmsg.NewPtrOffsetForLeaderEpochResponse()

@@ -15,8 +15,8 @@ import (
 
 // addPartitionsToTxn adds partitions to a transaction: all of them, or none.
 //
-// Versions: 2 knows PRODUCER_FENCED. 4 is the form for brokers, with many
-// transactions that can also be just verified; ours use package txnroute instead.
+// Versions: v2 adds PRODUCER_FENCED. v4 is Kafka's inter-broker form, with several transactions and a verify-only mode.
+// Strandline's brokers use package txnroute instead.
 func (h *Handler) addPartitionsToTxn(ctx context.Context, c call, req *kmsg.AddPartitionsToTxnRequest) *kmsg.AddPartitionsToTxnResponse {
 	resp := kmsg.NewPtrAddPartitionsToTxnResponse()
 	if req.Version >= 4 {
@@ -71,7 +71,7 @@ func (h *Handler) addOrVerifyPartitions(ctx context.Context, c call, t kmsg.AddP
 	}
 	codes := h.checkTxnPartitions(c, partitions)
 	if slices.Contains(codes, codeUnknownTopicOrPartition) {
-		// The client may have learnt of a new topic before this broker.
+		// Wait briefly for fresh metadata: the client may have learnt of a new topic before this broker.
 		waiting, cancel := context.WithTimeout(ctx, time.Second)
 		defer cancel()
 		if h.cfg.CatchUp(waiting) == nil {

@@ -12,7 +12,7 @@ import (
 // addOffsetsToTxn adds a group's partition of the offsets topic to a transaction.
 // It creates that topic if necessary, because the partition depends on its size.
 //
-// Versions: 2 knows PRODUCER_FENCED.
+// Versions: v2 adds the PRODUCER_FENCED error.
 func (h *Handler) addOffsetsToTxn(ctx context.Context, _ call, req *kmsg.AddOffsetsToTxnRequest) *kmsg.AddOffsetsToTxnResponse {
 	resp := kmsg.NewPtrAddOffsetsToTxnResponse()
 	t, ok := h.awaitInternalTopic(ctx, groupsTopic, groupsTopicFor)

@@ -10,8 +10,8 @@ import (
 
 // endTxn commits or aborts a transaction.
 //
-// Versions: 2 knows PRODUCER_FENCED. 5 follows transaction version 2, whatever the
-// cluster's feature says, and returns the next epoch.
+// Versions: v2 adds PRODUCER_FENCED. v5 uses transaction protocol version 2 regardless of the cluster's transaction.version,
+// and returns the next producer epoch.
 func (h *Handler) endTxn(ctx context.Context, _ call, req *kmsg.EndTxnRequest) *kmsg.EndTxnResponse {
 	version := int16(0)
 	if req.Version >= 5 {

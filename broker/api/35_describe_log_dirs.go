@@ -12,8 +12,7 @@ import (
 // describeLogDirs lists the replicas in each log directory. Sizes exclude
 // remote-only data.
 //
-// Versions: 3 has a code for the whole, 4 the size of the file systems, 5 whether
-// a directory is cordoned.
+// Versions: v3 adds a top-level error code, v4 the file system sizes, and v5 whether a directory is cordoned.
 func (h *Handler) describeLogDirs(_ context.Context, _ call, req *kmsg.DescribeLogDirsRequest) *kmsg.DescribeLogDirsResponse {
 	resp := kmsg.NewPtrDescribeLogDirsResponse()
 	asked := map[string][]int32{}

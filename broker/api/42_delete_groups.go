@@ -62,7 +62,8 @@ func (h *Handler) deleteGroups(ctx context.Context, c call, req *kmsg.DeleteGrou
 // groupDeletionTimeout bounds the wait for the controller, because DeleteGroups has no timeout of its own.
 const groupDeletionTimeout = 15 * time.Second
 
-// deleteGroup deletes a group, and keeps a later recovery of other topics from restoring its offsets.
+// deleteGroup deletes a group, and ensures that recovering other topics from the object store later does not restore its
+// offsets.
 func (h *Handler) deleteGroup(ctx context.Context, id string) error {
 	if err := h.changeQueues(ctx, id, func() error { return h.cfg.GroupAdmin.Delete(ctx, id) }); err != nil || !h.cfg.Cluster.Image().HasUnrecoveredState() {
 		return err

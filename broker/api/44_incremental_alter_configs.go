@@ -9,8 +9,8 @@ import (
 	"strandline/metadata/request"
 )
 
-// incrementalAlterConfigs changes the overrides of topics and brokers, each resource
-// independently, all of its keys or none.
+// incrementalAlterConfigs changes config overrides of topics and brokers. Each resource is changed atomically and independently
+// of the others.
 func (h *Handler) incrementalAlterConfigs(ctx context.Context, c call, req *kmsg.IncrementalAlterConfigsRequest) *kmsg.IncrementalAlterConfigsResponse {
 	resp := kmsg.NewPtrIncrementalAlterConfigsResponse()
 	asked := make([]configChange, len(req.Resources))

@@ -14,7 +14,7 @@ func (h *Handler) listReassignments(ctx context.Context, _ call, req *kmsg.ListP
 	ctx, cancel := h.withTimeout(ctx, req.TimeoutMillis)
 	defer cancel()
 	resp := kmsg.NewPtrListPartitionReassignmentsResponse()
-	// In an image that lags, a move that has just started would look complete.
+	// Catch up with the controller first: in stale metadata, a reassignment that has just started would look complete.
 	if o := outcomeOf(h.cfg.CatchUp(ctx)); o.code != codeNone {
 		resp.ErrorCode, resp.ErrorMessage = o.code, o.text
 		return resp

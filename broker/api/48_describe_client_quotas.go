@@ -10,7 +10,7 @@ import (
 	"strandline/metadata/access"
 )
 
-// entityTypes are the protocol's names for the parts of an entity, in the order of entityParts.
+// entityTypes are the protocol's names for the components of a quota entity, in the order that entityParts returns them.
 var entityTypes = []string{"user", "client-id", "ip"}
 
 func entityParts(e *access.Entity) [3]*access.Name {

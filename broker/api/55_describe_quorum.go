@@ -18,7 +18,7 @@ const metadataTopic = "__cluster_metadata"
 
 // describeQuorum describes the metadata quorum.
 //
-// Versions: 1 adds times, 2 directories, texts and the voters' endpoints.
+// Versions: v1 adds timestamps. v2 adds directory ids, error messages and the voters' endpoints.
 func (h *Handler) describeQuorum(_ context.Context, _ call, req *kmsg.DescribeQuorumRequest) *kmsg.DescribeQuorumResponse {
 	resp := kmsg.NewPtrDescribeQuorumResponse()
 	if req.Version >= 2 {

@@ -11,8 +11,7 @@ import (
 
 // updateFeatures finalises levels of features, all or none.
 //
-// Versions: 0 only raises levels, 1 names the direction and may validate only,
-// 2 has no results of single features.
+// Versions: v0 only raises levels, v1 adds the upgrade type and validate-only mode, and v2 drops the per-feature results.
 func (h *Handler) updateFeatures(ctx context.Context, _ call, req *kmsg.UpdateFeaturesRequest) *kmsg.UpdateFeaturesResponse {
 	resp := kmsg.NewPtrUpdateFeaturesResponse()
 	update := request.UpdateFeatures{ValidateOnly: req.ValidateOnly}

@@ -39,7 +39,8 @@ func (h *Handler) listTransactions(ctx context.Context, c call, req *kmsg.ListTr
 	return resp
 }
 
-// transactionFilter also returns the unknown states. It fails on a bad pattern.
+// transactionFilter builds the filter of a ListTransactions request, and lists unknown state names. It fails on an invalid id
+// pattern.
 func transactionFilter(req *kmsg.ListTransactionsRequest) (f txn.Filter, unknown []string, err error) {
 	if len(req.StateFilters) > 0 {
 		f.States = map[txn.State]bool{}

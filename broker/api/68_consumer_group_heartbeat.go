@@ -20,8 +20,8 @@ func (h *Handler) consumerProtocolEnabled() bool {
 
 // consumerGroupHeartbeat joins a KIP-848 group, renews a membership or ends it.
 //
-// Versions: members of 0 may join without an id and are given one; 1 makes its
-// own, and adds regular expressions.
+// Versions: in v0 the coordinator assigns an id to a member that joins without one. In v1 the client generates the id, and may
+// subscribe by regular expression.
 func (h *Handler) consumerGroupHeartbeat(ctx context.Context, c call, req *kmsg.ConsumerGroupHeartbeatRequest) *kmsg.ConsumerGroupHeartbeatResponse {
 	beat := group.ConsumerHeartbeatRequest{
 		MemberID: req.MemberID, InstanceID: stringOrEmpty(req.InstanceID), MemberEpoch: req.MemberEpoch, Client: c.client(), RackID: req.RackID,

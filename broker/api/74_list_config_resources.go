@@ -8,13 +8,13 @@ import (
 	"strandline/metadata/request"
 )
 
-// resourceKinds are the kinds of config resources that Apache Kafka lists, in
-// its order. Here client metrics have none.
+// resourceKinds are the config resource types that Apache Kafka lists, in Kafka's order. This broker never has resources of the
+// client metrics type.
 var resourceKinds = []int8{int8(request.GroupResource), 16, 8, int8(kmsg.ConfigResourceTypeBroker), int8(kmsg.ConfigResourceTypeTopic)}
 
 // listConfigResources lists the resources that have configurations.
 //
-// Versions: 0 asks for client metrics.
+// Versions: v0 can only request client metrics resources.
 func (h *Handler) listConfigResources(_ context.Context, _ call, req *kmsg.ListConfigResourcesRequest) *kmsg.ListConfigResourcesResponse {
 	resp := kmsg.NewPtrListConfigResourcesResponse()
 	asked := map[int8]bool{}

@@ -26,7 +26,7 @@ func (h *Handler) describeTopicPartitions(_ context.Context, c call, req *kmsg.D
 	}
 	slices.Sort(names)
 	names = slices.Compact(names)
-	// Where topics are named, the cursor has to be on one of them.
+	// If the request lists topics, the cursor must point to one of them.
 	if _, named := slices.BinarySearch(names, from); first < 0 || req.Cursor != nil && len(names) > 0 && !named {
 		for _, name := range names {
 			resp.Topics = append(resp.Topics, missingPartitions(name, codeInvalidRequest))

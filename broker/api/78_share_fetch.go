@@ -85,7 +85,7 @@ func (f *shareFetchState) openSession(ctx context.Context, req *kmsg.ShareFetchR
 	return outcomeOf(err)
 }
 
-// planFetch lists the partitions to fetch, and the limits.
+// planFetch sets the partitions that the ShareFetch will read, and its limits.
 func (f *shareFetchState) planFetch(req *kmsg.ShareFetchRequest, order []cluster.TopicPartition) {
 	maxBytes := max(int(req.MaxBytes), 0)
 	if most := int(f.h.cfg.Broker.FetchMaxBytes); most > 0 {
@@ -132,7 +132,7 @@ func (f *shareFetchState) recheckAndAcquire(acquire func()) {
 	acquire()
 }
 
-// Complete waits for records, and then for the saves of the acknowledgements.
+// Complete waits until records are available and the request's acknowledgements are persisted, and writes the response.
 func (f *shareFetchState) Complete(ctx context.Context, out *wire.Out) error {
 	switch {
 	case f.outcome.code == codeShareSessionLimitReached: // clients retry this error without a back-off

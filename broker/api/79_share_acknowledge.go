@@ -47,7 +47,7 @@ type sharePartition struct {
 	acked outcome
 }
 
-// begin checks the group and the member. It reports whether the request may go on.
+// begin initializes s and validates the group and member ids. It reports whether the request may proceed.
 func (s *shareRequest) begin(h *Handler, c call, groupID, member *string) bool {
 	*s = shareRequest{h: h, call: c, img: h.cfg.Cluster.Image(), byName: map[cluster.TopicPartition]*sharePartition{}}
 	s.call.detachFromFrame()
@@ -99,8 +99,8 @@ func (p *sharePartition) addAcks(first, last int64, types []int8, mayRenew bool)
 	}
 }
 
-// acknowledge sends the acknowledgements to their queues. Then it closes the session if
-// the epoch is the final one.
+// acknowledge passes the acknowledgements to their share partitions, and then closes the share session if epoch is the final
+// epoch.
 func (s *shareRequest) acknowledge(epoch int32) {
 	for _, p := range s.parts {
 		if len(p.acks) > 0 && p.acked.code == codeNone {

@@ -16,7 +16,7 @@ import (
 // addRaftVoter makes an observer a voter once it has caught up. The directory id and
 // the listeners may be left out, since the observer has registered both.
 //
-// Versions: 1 may ask for an answer before the commit. It still comes after it.
+// Versions: v1 may ask for a response before the change is committed, but this broker always waits for the commit.
 func (h *Handler) addRaftVoter(ctx context.Context, _ call, req *kmsg.AddRaftVoterRequest) *kmsg.AddRaftVoterResponse {
 	add := request.AddVoter{Node: cluster.BrokerID(req.VoterID), Directory: req.VoterDirectoryID}
 	for i, l := range req.Listeners {

@@ -64,7 +64,8 @@ func (h *Handler) streamsGroupHeartbeat(ctx context.Context, c call, req *kmsg.S
 	return resp
 }
 
-// checkStreamsRequest checks the caller's rights on the topics, and what a streams.Request cannot express.
+// checkStreamsRequest checks the caller's ACLs on the topics, and validates the request fields that are lost in a
+// streams.Request.
 func (h *Handler) checkStreamsRequest(c call, req *kmsg.StreamsGroupHeartbeatRequest, topology *streams.Topology) outcome {
 	if !h.streamsProtocolEnabled() {
 		return errorOutcome(codeUnsupportedVersion, "Streams groups are switched off. They need streams.version 1, and streams in group.coordinator.rebalance.protocols.")
@@ -102,8 +103,8 @@ func (h *Handler) mayDescribeTopics(c call, names []string) bool {
 	return all
 }
 
-// createInternalTopics serves a CreateTopics request in the caller's name, so that its
-// rights and quotas hold. It returns the errors as text for the heartbeat's status.
+// createInternalTopics runs CreateTopics on behalf of the caller, so that the caller's ACLs and quotas apply. It returns the
+// errors as text for the heartbeat's status.
 func (h *Handler) createInternalTopics(ctx context.Context, c call, topics []streams.InternalTopic) string {
 	req := &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: int32(creationWait.Milliseconds())}
 	for _, t := range topics {

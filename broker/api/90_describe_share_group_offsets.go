@@ -76,7 +76,7 @@ func (h *Handler) describeShareGroupOffsets(ctx context.Context, c call, req *km
 	return resp
 }
 
-// describableQueues lists the partitions of the queues, less the topics that the client may not describe.
+// describableQueues lists a share group's partitions by topic, omitting topics that the client may not describe.
 func (h *Handler) describableQueues(c call, img *image.Image, queues []group.StoredQueue) (topics []kmsg.DescribeShareGroupOffsetsRequestGroupTopic) {
 	for _, q := range queues {
 		t, ok := img.TopicByID(q.Topic)
@@ -141,7 +141,8 @@ func (h *Handler) newOffsetLookup(timestamp int64) *offsetLookup {
 	return &offsetLookup{h: h, timestamp: timestamp, results: map[cluster.TopicPartition]*kmsg.ListOffsetsResponseTopicPartition{}}
 }
 
-// lookUp returns the result for a partition. It is final once forwardListOffsets has run on e.leaders.
+// lookUp returns a pointer to a partition's offset result. For a partition led by another broker, the result is filled in only
+// when forwardListOffsets runs on e.leaders.
 func (e *offsetLookup) lookUp(ctx context.Context, t *image.Topic, n int32) *kmsg.ListOffsetsResponseTopicPartition {
 	tp := cluster.TopicPartition{Topic: t.ID, Partition: n}
 	if result := e.results[tp]; result != nil {

@@ -11,9 +11,8 @@ import (
 	"strandline/metadata/access"
 )
 
-// alterShareGroupOffsets resets queues of an empty share group to new start offsets. It
-// creates a missing group. A start past the log's end becomes that end, so a start above 0
-// needs the partition's leader.
+// alterShareGroupOffsets sets new start offsets for an empty share group, creating the group if needed. An offset is capped at
+// the log's end, so any offset above 0 requires a lookup at the partition's leader.
 func (h *Handler) alterShareGroupOffsets(ctx context.Context, c call, req *kmsg.AlterShareGroupOffsetsRequest) *kmsg.AlterShareGroupOffsetsResponse {
 	resp := kmsg.NewPtrAlterShareGroupOffsetsResponse()
 	switch {

@@ -9,7 +9,7 @@ import (
 	"strandline/metadata/access"
 )
 
-// deleteShareGroupOffsets deletes an empty share group's queues of whole topics.
+// deleteShareGroupOffsets deletes an empty share group's offsets for all partitions of the requested topics.
 func (h *Handler) deleteShareGroupOffsets(ctx context.Context, c call, req *kmsg.DeleteShareGroupOffsetsRequest) *kmsg.DeleteShareGroupOffsetsResponse {
 	resp := kmsg.NewPtrDeleteShareGroupOffsetsResponse()
 	if !h.shareGroupsEnabled() {

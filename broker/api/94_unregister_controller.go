@@ -13,8 +13,8 @@ import (
 	"strandline/metadata/watch"
 )
 
-// unregisterController forgets a controller that has no vote and does not run. A node has
-// one registration for both roles, so one that is also a broker stays until UnregisterBroker.
+// unregisterController removes the registration of a stopped controller that is not a voter. A node has one registration for
+// both roles, so a node that is also a broker stays registered until UnregisterBroker.
 func (h *Handler) unregisterController(ctx context.Context, _ call, req *kmsg.UnregisterControllerRequest) *kmsg.UnregisterControllerResponse {
 	ctx, cancel := h.withTimeout(ctx, 0)
 	defer cancel()

@@ -28,8 +28,8 @@ func (h *Handler) latestAccess(ctx context.Context) access.Tables {
 	return h.cfg.Cluster.Image().Access()
 }
 
-// checkAccessLevel refuses changes to ACLs, users and quotas while a node lacks their format
-// level. An old controller would only answer that it does not know the request.
+// checkAccessLevel refuses changes to ACLs, users and quotas until every node supports the metadata format that stores them. An
+// older controller would only report an unknown request, which is less helpful.
 func (h *Handler) checkAccessLevel() error {
 	if why := h.cfg.Cluster.Image().AccessUnsupportedReason(); why != "" {
 		return request.Refuse(request.ErrUnsupportedFeatureLevel, "%s", why)

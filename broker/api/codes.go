@@ -135,7 +135,7 @@ var errorCodes = []struct {
 	{partition.ErrOffsetOutOfRange, codeOffsetOutOfRange},
 	{partition.ErrOffsetNotAvailable, codeOffsetNotAvailable},
 	{partition.ErrCorruptBatch, codeCorruptMessage},
-	// Apache Kafka's answer. Clients would retry CORRUPT_MESSAGE in vain.
+	// Use the same code as Apache Kafka. Clients would retry CORRUPT_MESSAGE in vain.
 	{partition.ErrBadCompression, codeUnknownServerError},
 	{partition.ErrUnsupportedMagic, codeInvalidRecord},
 	{partition.ErrUnsupportedCompression, codeUnsupportedCompressionType},

@@ -8,8 +8,8 @@ import (
 	"strandline/metadata/request"
 )
 
-// checkCordons checks the directories that a change cordons. The controller cannot, because
-// it knows no paths.
+// checkCordons validates the paths in a change of cordoned.log.dirs. The controller cannot, because it does not know a broker's
+// directory paths.
 func (h *Handler) checkCordons(c request.AlterConfig) outcome {
 	for _, op := range c.Ops {
 		adds := op.Op == request.ConfigSet || op.Op == request.ConfigAppend

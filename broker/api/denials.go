@@ -26,8 +26,8 @@ func resourceNameOf(req kmsg.Request, resource access.ResourceType) (string, boo
 	return name.String(), name.Kind() == reflect.String
 }
 
-// deniedResponse answers a request that is denied as a whole. The code goes to the top level, and
-// to each item where Kafka puts it there. It returns nil if the response has neither.
+// deniedResponse builds the response to a request that fails authorization as a whole. Like Kafka, it sets the code at the top
+// level, on each item, or both. It returns nil if the response has no field for the code.
 func deniedResponse(req kmsg.Request, code int16) kmsg.Response {
 	resp, text := req.ResponseKind(), deniedOutcome(code).text
 	top := reflect.ValueOf(resp).Elem()

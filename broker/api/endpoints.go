@@ -51,9 +51,9 @@ func (c call) client() group.Client {
 	return group.Client{ID: string(c.ClientID), Host: "/" + host}
 }
 
-// controllerFor is the broker that admin clients send their requests to: the
-// controller where it is a live broker, else any live one, since each forwards. A
-// broker that is shutting down is the last choice, as is this one while its disk hangs.
+// controllerFor returns the controller id to advertise to admin clients: the real controller if it is a live broker, or else
+// any live broker, since all forward admin requests. A broker that is shutting down, or this one while its disk hangs, is
+// chosen last.
 func (h *Handler) controllerFor(img *image.Image, listener string) int32 {
 	found := int32(cluster.NoBroker)
 	for _, b := range img.Brokers() {

@@ -55,7 +55,7 @@ type Config struct {
 	Verifier TxnVerifier
 	// AskLeader calls AnswerForwarded on another broker. It may be nil.
 	AskLeader func(ctx context.Context, to cluster.BrokerID, f ForwardedRequest) ([]byte, error)
-	// Forwarder takes the writes of bucket topics. Nil: they are appended like all others.
+	// Forwarder routes writes of bucket topics through the object store. If it is nil, they are appended like any other write.
 	Forwarder *forward.Forwarder
 	// Leadership reports whether this broker still leads its partitions. It is nil outside a cluster.
 	Leadership Leadership
@@ -250,7 +250,7 @@ func (h *Handler) submitItemsOrFail(ctx context.Context, req request.Request, n 
 	return res.Errs, nil
 }
 
-// replica finds the hosted replica of a partition of the image.
+// replica returns this broker's replica of a partition, or a Kafka error code.
 func (h *Handler) replica(t *image.Topic, partition int32) (Partition, int16) {
 	if partition < 0 || int(partition) >= len(t.Partitions) {
 		return nil, codeUnknownTopicOrPartition

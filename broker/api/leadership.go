@@ -41,10 +41,9 @@ func (h *Handler) leaderMayBeStale(p *image.Partition) bool {
 	return h.cfg.Leadership != nil && h.cfg.Leadership.LeaderMayBeStale(p)
 }
 
-// compactionFloorMayBeStale reports whether another replica may have removed tombstones from the tier
-// whose old values this broker would still serve. Probes of the other replicas do not rule
-// that out: a firewall that rejects connections looks like the death of the other
-// replicas. A tombstone stays longer by the deletion delay, so that much lag is safe.
+// compactionFloorMayBeStale reports whether this broker may still serve old values whose tombstones another replica has already
+// compacted out of remote storage. Probing the other replicas cannot rule that out, because a firewall that rejects connections
+// makes them look dead. Tombstones are kept for an extra deletion delay, so metadata that lags by less than that is safe.
 func (h *Handler) compactionFloorMayBeStale(img *image.Image, t *image.Topic, p *image.Partition) bool {
 	if h.cfg.Leadership == nil || len(p.Replicas) == 1 || h.cfg.Leadership.SinceLeaseExpiry() <= h.cfg.Broker.TierDeleteDelay {
 		return false
@@ -52,8 +51,8 @@ func (h *Handler) compactionFloorMayBeStale(img *image.Image, t *image.Topic, p 
 	return config.EffectiveTopic(h.configLayers(img, t)).TierCompacted
 }
 
-// isOutOfISR reports whether this broker neither leads a partition nor is in its ISR. Its
-// replica may still act as the leader, since a role change waits for a disk that hangs.
+// isOutOfISR reports whether the metadata lists this broker as neither leader nor ISR member of a partition. The local replica
+// may still act as leader, because a hung disk blocks its role change.
 func (h *Handler) isOutOfISR(p *image.Partition) bool {
 	self := cluster.BrokerID(h.cfg.Broker.NodeID)
 	return p.Leader != self && !slices.Contains(p.ISR, self)
@@ -65,8 +64,8 @@ func (h *Handler) appendWouldHang(t *image.Topic, partition int32) bool {
 	return h.cfg.Leadership != nil && h.cfg.Leadership.Blocked(cluster.TopicPartition{Topic: t.ID, Partition: partition})
 }
 
-// leaderForConn is leaderFor, except that a broker without a lease does not name itself. A
-// client prefers an open connection for its retry, so c is then closed after the response.
+// leaderForConn is like leaderFor, but a broker whose leadership lease has expired does not report itself as leader. It then
+// closes c after the response, because the client would otherwise retry on the same connection.
 func (h *Handler) leaderForConn(c *Conn, img *image.Image, p *image.Partition, named cluster.BrokerID) (int32, int16) {
 	if named == cluster.BrokerID(h.cfg.Broker.NodeID) && h.leaderMayBeStale(p) {
 		c.CloseAfterResponse = true
@@ -91,7 +90,8 @@ func (h *Handler) appendAsLeader(p *produceState, topic *image.Topic, records []
 		result.ErrorCode = codeNone
 		ack, full = h.appendOne(p, topic, records, at)
 	}
-	// The process may have been frozen during the append. With acks=all, the followers notice.
+	// With acks=1, recheck leadership: the process may have been paused during the append. With acks=all, replication detects a
+	// lost leadership.
 	if p.req.Acks == 1 && full == nil && result.ErrorCode == codeNone && h.mayHaveLostLeadership(topic, result.Partition) {
 		h.setProduceError(result, partition.ErrNotLeader)
 		return nil, nil

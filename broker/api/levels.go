@@ -12,7 +12,8 @@ import (
 // raiseLevelTimeout bounds the wait for the controller. The client then asks again.
 const raiseLevelTimeout = 5 * time.Second
 
-// raiseFormatLevel finalises a format level. It returns nil once the local image shows it.
+// raiseFormatLevel asks the controller to raise the cluster's data format version. It returns nil once this broker's metadata
+// shows it.
 func (h *Handler) raiseFormatLevel(level cluster.FeatureLevel) error {
 	ctx, cancel := context.WithTimeout(h.ctx, raiseLevelTimeout)
 	defer cancel()
@@ -27,9 +28,9 @@ func (h *Handler) groupKindEnabled(feature string) bool {
 	return h.cfg.Cluster.Image().FeatureLevel(feature) > 0
 }
 
-// ensureGroupKindsLevel raises the cluster to the level of share and Streams groups, unless it
-// is there already. A handler calls it after its checks of rights, and before a request
-// that may create such a group. It returns codeNone, or the code and message of a refusal.
+// ensureGroupKindsLevel raises the cluster's data format version to the one that share and Streams groups need, if it is lower.
+// Handlers call it after authorization and before a request that may create such a group. It returns codeNone, or an error code
+// and message.
 func (h *Handler) ensureGroupKindsLevel() (int16, *string) {
 	img := h.cfg.Cluster.Image()
 	if img.Level() >= image.GroupKindsLevel {

@@ -7,7 +7,7 @@ import (
 	"strandline/metadata/request"
 )
 
-// throttle charges the request's time and tells the client how long it is muted.
+// throttle charges the request's processing time to the client's quota and sets the response's throttle time.
 func (c *Conn) throttle(resp kmsg.Response) {
 	c.Quota.ChargeWork()
 	if r, ok := resp.(kmsg.SetThrottleResponse); ok {
@@ -24,8 +24,8 @@ type mutationQuota[T any] struct {
 	partitions func(T) int
 }
 
-// admit charges the topics in order and returns those that may go on, with their indexes
-// in the response. It passes the indexes of the others to refuse.
+// admit charges each topic to the mutation quota in order, and returns the admitted topics with their indexes in the response.
+// It calls refuse with the index of each throttled topic.
 func (m mutationQuota[T]) admit(asked []T, at []int, refuse func(at int, o outcome)) ([]T, []int) {
 	kept := 0
 	for i, topic := range asked {
@@ -39,7 +39,8 @@ func (m mutationQuota[T]) admit(asked []T, at []int, refuse func(at int, o outco
 	return asked[:kept], at[:kept]
 }
 
-// refundIfRefused refunds a refused change of a topic. A change that timed out may still happen.
+// refundIfRefused returns a topic's quota charge if its change was refused. A timeout is not refunded, since the change may
+// still happen.
 func (m mutationQuota[T]) refundIfRefused(topic T, code int16) {
 	if code != codeNone && code != codeRequestTimedOut {
 		m.conn.Quota.RefundMutation(m.partitions(topic))

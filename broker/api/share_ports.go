@@ -14,13 +14,13 @@ import (
 type ShareGroups interface {
 	ShareHeartbeat(ctx context.Context, groupID string, req share.HeartbeatRequest) (group.ConsumerHeartbeatResponse, error)
 	DescribeShare(ctx context.Context, groupID string) (share.Description, error)
-	// Queues returns a group's queues, in the order of topic ids and partitions.
+	// Queues returns the stored state of a group's share partitions, sorted by topic id and partition.
 	Queues(ctx context.Context, groupID string) ([]group.StoredQueue, error)
-	// ResetQueues gives queues new start offsets, and creates a missing group. Each comes with
-	// the log's epoch as its SavedEpoch. It also fails with ErrNonEmptyGroup.
+	// ResetQueues sets new start offsets for share partitions, and creates the group if needed. Each entry's SavedEpoch must be
+	// the log's leader epoch. It can also fail with ErrNonEmptyGroup.
 	ResetQueues(ctx context.Context, groupID string, queues []group.StoredQueue) error
-	// DeleteQueues deletes the queues of topics, and says which topics had any. It also
-	// fails with ErrNonEmptyGroup.
+	// DeleteQueues deletes a share group's state for the topics, and reports which topics had any. It can also fail with
+	// ErrNonEmptyGroup.
 	DeleteQueues(ctx context.Context, groupID string, topics map[cluster.TopicID]bool) (had map[cluster.TopicID]bool, err error)
 }
 
@@ -29,8 +29,8 @@ func (h *Handler) shareGroupsEnabled() bool {
 	return h.cfg.ShareGroups != nil && h.groupKindEnabled(image.ShareFeature)
 }
 
-// changeQueues runs a reset or a deletion, and then has the leaders of the group's queues
-// apply it. A change that fails may have been made in part.
+// changeQueues runs change, which resets or deletes a share group's offsets, and then has the partition leaders apply the
+// result. A failed change may have been partly applied.
 func (h *Handler) changeQueues(ctx context.Context, groupID string, change func() error) error {
 	if h.cfg.ShareGroups == nil || h.cfg.Queues == nil {
 		return change()

@@ -9,8 +9,8 @@ import (
 	"strandline/metadata/image"
 )
 
-// trafficCounter returns the counter of a request's bytes between zones. The connection's reader
-// calls it, before the call is detached.
+// trafficCounter returns the counter for a request's cross-zone traffic. It must be called on the connection's reader
+// goroutine, before detachFromFrame.
 func (h *Handler) trafficCounter(c call, zone string) traffic.Client {
 	return h.cfg.Traffic.Client(&c.metered, zone, c.ClientID, c.Principal, c.Remote)
 }

@@ -17,7 +17,7 @@ func (h *Handler) ensureTransactionsLevel(version int16) (int16, string) {
 			h.cfg.Logger.Warn("a transactional id was refused; this is said once a minute", "reason", why)
 		}
 		if version <= 2 {
-			// librdkafka sends these versions, and retries all but authorization errors.
+			// Return an authorization error: librdkafka, which sends these versions, would retry any other.
 			return codeClusterAuthorizationFailed, why
 		}
 		return codeUnsupportedVersion, why

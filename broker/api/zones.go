@@ -12,7 +12,7 @@ import (
 // they produce or consume. Such a connection sees the true leaders, whatever its client id is.
 const CommandSoftware = "strandline-admin"
 
-// zoneCache is the zone of a connection's last request, with what it depends on. Only the
+// zoneCache caches a connection's client zone, with the client id and broker list that it was computed from. Only the
 // connection's reader goroutine uses it.
 type zoneCache struct {
 	clientID string
@@ -34,7 +34,7 @@ func (h *Handler) clientZone(c *Conn, clientID []byte) zone.Client {
 	if len(brokers) == 0 {
 		return zone.Client{}
 	}
-	// Images share the slice until a broker changes.
+	// Comparing slice addresses is enough: metadata images share the slice until a broker changes.
 	if len(brokers) != len(m.brokers) || &brokers[0] != &m.brokers[0] || string(clientID) != m.clientID {
 		remote, _ := netip.ParseAddrPort(c.Remote)
 		m.clientID, m.brokers = string(clientID), brokers
@@ -43,8 +43,8 @@ func (h *Handler) clientZone(c *Conn, clientID []byte) zone.Client {
 	return zone.Client{Zone: m.client.Zone, Steered: m.client.Steered && !m.command}
 }
 
-// steeringZone returns the zone to which a request's client is steered, or "". For the zone that
-// the client runs in, read c.from.Zone. Both stay valid after detachFromFrame.
+// steeringZone returns the zone whose replicas are advertised to the client as leaders, or "". The zone that the client runs in
+// is c.from.Zone. Both stay valid after detachFromFrame.
 func steeringZone(c call) string {
 	if !c.from.Steered {
 		return ""
@@ -57,9 +57,8 @@ func (h *Handler) advertisedLeader(c call, img *image.Image, t *image.Topic, par
 	return zone.Leader(img, t, partition, steeringZone(c), c.Listener)
 }
 
-// leaderHint returns the leader to name beside the error code of a Produce or a Fetch. For
-// a bucket topic, a broker does not name itself without a lease, nor while it refuses the
-// partition: a client follows a hint without a pause.
+// leaderHint returns the current leader to include in a Produce or Fetch error. For a bucket topic, a broker never returns
+// itself while it lacks a lease or refuses the partition, because clients retry at the hinted leader without a back-off.
 func (h *Handler) leaderHint(c call, img *image.Image, t *image.Topic, partition int32, code int16) (cluster.BrokerID, cluster.LeaderEpoch) {
 	p, named := t.Partitions[partition], h.advertisedLeader(c, img, t, partition)
 	if named == cluster.BrokerID(h.cfg.Broker.NodeID) && t.Bucket() && (code == codeNotLeaderOrFollower || h.leaderMayBeStale(p)) {

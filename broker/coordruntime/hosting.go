@@ -16,11 +16,9 @@ import (
 const (
 	// retryInterval is the delay before a failed replica is retried.
 	retryInterval = time.Second
-	// syncInterval is how far, in time, a view may be behind its log after a power
-	// loss.
+	// syncInterval is how often the views are synced to disk. A power loss can undo this much of their progress.
 	syncInterval = 5 * time.Second
-	// applyStepsMax bounds the log chunks that are applied to one follower's view before other
-	// views get a chance.
+	// applyStepsMax bounds the log chunks applied to one follower's view before the next follower gets its turn.
 	applyStepsMax = 16
 )
 
@@ -34,7 +32,7 @@ type replica struct {
 	view     *view // used while following; guarded by viewLock
 	// applied is the log offset that the view has reached, or -1 if unknown.
 	applied atomic.Int64
-	// stuck is a high watermark below which there was no further whole batch.
+	// stuck is the high watermark at which a read last found no complete batch to apply.
 	stuck    atomic.Int64
 	unhosted atomic.Bool // the replica has been removed from this broker
 	// caughtUp: the view has reached the high watermark since the watcher's last tick.
@@ -175,8 +173,7 @@ func (r *Runtime) setLedLocked(partition int32, s *shard) {
 	r.led.Store(&led)
 }
 
-// startApplierLocked runs work on a replica's view on a goroutine of its own, if there
-// is a slot.
+// startApplierLocked runs work on a new goroutine, unless Limits.Appliers such goroutines are already running.
 func (r *Runtime) startApplierLocked(rep *replica, work func(*replica) error) {
 	select {
 	case r.slots <- struct{}{}:
@@ -194,7 +191,7 @@ func (r *Runtime) startApplierLocked(rep *replica, work func(*replica) error) {
 	})
 }
 
-// recordExitLocked records why a shard or applier stopped.
+// recordExitLocked records why a leader's shard or a follower's applier goroutine stopped.
 func (r *Runtime) recordExitLocked(rep *replica, err error) {
 	defer r.wakeWatcher()
 	if errors.Is(err, errViewInUse) {

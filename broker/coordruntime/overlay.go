@@ -7,16 +7,15 @@ import (
 	"strandline/internal/cluster"
 )
 
-// overlay holds the leader's pending records that are not yet in the view. It
-// keeps each key's older versions too, to restore them if an append fails. It
-// holds at most Limits.InFlightBytes plus one batch.
+// overlay holds the leader's pending records that are not yet in the view. It also keeps each key's older versions, to restore
+// them if an append fails. Its size is at most Limits.InFlightBytes plus one batch.
 //
 // Most records reach the view before they are read, so versions are indexed lazily.
 // unindexed holds the newest versions, which the next read adds to latest.
 type overlay struct {
 	latest    map[string]*keyVersion
 	unindexed []*keyVersion
-	// layers are the batches, oldest first; the last one is being filled.
+	// layers groups the versions by record batch, oldest first. The last layer belongs to the batch being built.
 	layers [][]*keyVersion
 
 	slab  []keyVersion  // preallocated versions
@@ -79,7 +78,7 @@ func (o *overlay) indexVersions() {
 	o.unindexed = o.unindexed[:0]
 }
 
-// push adds a record to the open layer. If the schema refuses its key, nothing changes.
+// push adds a record to the batch being built. If the schema rejects the record's key, the overlay is unchanged.
 func (o *overlay) push(schema Schema, r Record, timestamp int64) error {
 	if cap(o.keys)-len(o.keys) < len(r.Key)+8 {
 		o.keys = make([]byte, 0, max(slabKeyBytes, 2*len(r.Key)))
@@ -104,7 +103,7 @@ func (o *overlay) push(schema Schema, r Record, timestamp int64) error {
 	return nil
 }
 
-// mark returns the current position in the open layer, for rollback.
+// mark returns the number of records in the batch being built, which can be passed to rollback.
 func (o *overlay) mark() int { return len(o.layers[len(o.layers)-1]) }
 
 // rollback removes the versions pushed after mark, newest first.
@@ -114,8 +113,7 @@ func (o *overlay) rollback(mark int) {
 	o.layers[top] = o.layers[top][:mark]
 }
 
-// sealLayer ends the layer being filled at a mark. Later versions start the next
-// layer.
+// sealLayer closes the batch being built after its first mark records. The remaining records start the next batch.
 func (o *overlay) sealLayer(mark int) {
 	top := len(o.layers) - 1
 	filled := o.layers[top]
@@ -124,14 +122,14 @@ func (o *overlay) sealLayer(mark int) {
 	o.spare = nil
 }
 
-// assignOffsets assigns offsets to the last sealed layer.
+// assignOffsets gives consecutive log offsets, starting at base, to the records of the batch that was closed last.
 func (o *overlay) assignOffsets(base cluster.Offset) {
 	for i, v := range o.layers[len(o.layers)-2] {
 		v.entry.Offset = base + cluster.Offset(i)
 	}
 }
 
-// dropFailedLayer removes the last sealed layer, whose append failed.
+// dropFailedLayer removes the records of the batch that was closed last, after its append has failed.
 func (o *overlay) dropFailedLayer() {
 	n := len(o.layers) - 2
 	o.removeVersions(o.layers[n])
@@ -146,7 +144,7 @@ func (o *overlay) removeVersions(versions []*keyVersion) {
 	}
 }
 
-// dropOldest removes the oldest layer, once its batch is in the view.
+// dropOldest removes the records of the oldest batch, once the view has applied that batch.
 func (o *overlay) dropOldest() {
 	late := 0
 	for _, v := range o.layers[0] {

@@ -138,8 +138,8 @@ func (v *view) removePending(b *store.WriteBatch, producer cluster.ProducerID, d
 	}
 }
 
-// dropSuperseded drops the pending records that are older than a tombstone of their key. The
-// view keeps no tombstones, so applyMarker could not tell that they are outdated.
+// dropSuperseded drops records of open transactions that precede a tombstone for the same key. This must happen now: the view
+// keeps no tombstones, so applyMarker could not tell later that those records are outdated.
 func (v *view) dropSuperseded(b *store.WriteBatch, viewKey []byte, tombstone cluster.Offset) {
 	if v.pending.keys[string(viewKey)] == 0 {
 		return
@@ -149,8 +149,8 @@ func (v *view) dropSuperseded(b *store.WriteBatch, viewKey []byte, tombstone clu
 	}
 }
 
-// applyMarker commits or aborts a producer's transaction. Of two records with one key, the
-// higher offset wins whatever the order of the markers. Compaction keeps that one too.
+// applyMarker commits or aborts a producer's transaction. If two records share a key, the one with the higher offset wins
+// regardless of marker order, as it does in log compaction.
 func (v *view) applyMarker(b *store.Batch, batch recordbatch.Batch) error {
 	marker, ok, err := batch.Marker()
 	if err != nil || !ok {

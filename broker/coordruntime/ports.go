@@ -34,9 +34,8 @@ type Partition interface {
 	RemoveWaiter(w *partition.Waiter)
 }
 
-// Schema maps keys of records to keys of the view, under which the latest record
-// is kept and in whose order it is scanned. It must not fail for a key that a
-// newer version or another program may have written; an error stops the view.
+// Schema maps record keys to view keys. The view stores the latest record of each view key, sorted by that key. A Schema must
+// accept keys written by a newer version or another program, because an error stops the view.
 type Schema interface {
 	// AppendViewKey appends the view key to dst.
 	AppendViewKey(dst, recordKey []byte) ([]byte, error)
@@ -59,7 +58,7 @@ type Entry struct {
 	Timestamp  int64          // the record's timestamp, in Unix milliseconds
 }
 
-// PendingRecord is a record of a transaction that is not decided yet.
+// PendingRecord is a record of a transaction that has not been committed or aborted yet.
 type PendingRecord struct {
 	ProducerID cluster.ProducerID
 	Entry      // Value nil: a tombstone
@@ -85,13 +84,11 @@ type Reader interface {
 // Machine is a coordinator's state machine for one partition that this broker leads. All
 // calls come from the goroutine of its shard, one at a time, and none may block.
 type Machine interface {
-	// Load builds the state. The view has everything that was in the log. The
-	// reader always shows the records of all events so far, and is valid until
-	// Unload, on the shard's goroutine. Where Load fails the machine is dropped,
-	// without Unload, and another one is tried later.
+	// Load builds the machine's state from r, which covers the whole log. The machine may keep r and use it on the shard's
+	// goroutine until Unload; r always reflects all events so far. If Load fails, the machine is discarded without Unload, and
+	// a new one is tried later.
 	Load(now time.Time, r Reader) error
-	// Deadline is when Tick is to be called; zero: never. It is asked again
-	// after every event.
+	// Deadline returns when Tick must next be called, or zero for never. It is called after every event.
 	Deadline() time.Time
 	// Tick handles due timers; it is an event like those of Do.
 	Tick(now time.Time, tx *Tx)

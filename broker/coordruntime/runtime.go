@@ -17,11 +17,9 @@ type Limits struct {
 	// QueueMax bounds the events that wait for one partition; Do answers
 	// ErrBusy above it.
 	QueueMax int
-	// BatchRecords bounds the records of one batch; its bytes are bounded by
-	// max.message.bytes.
+	// BatchRecords bounds the number of records in one batch. max.message.bytes bounds the batch's size.
 	BatchRecords int
-	// InFlightBytes bounds the records of one partition that are appended and
-	// not committed: above it no event runs until some are.
+	// InFlightBytes bounds a partition's appended but uncommitted bytes. Above it, events wait for a commit.
 	InFlightBytes int
 	// Appliers bounds how many following or loading partitions apply their logs to their views at once.
 	Appliers int
@@ -40,19 +38,18 @@ type Config struct {
 	Topic  string // the internal topic, for messages
 	Views  *Views
 	Schema Schema
-	// NewMachine makes the state of a partition that this broker begins to
-	// lead. It is called by the shard's goroutine.
+	// NewMachine creates the state machine for a partition when this broker becomes its leader. It runs on the shard's
+	// goroutine.
 	NewMachine func(partition int32, epoch cluster.LeaderEpoch) Machine
 	Limits     Limits
 	Codec      recordbatch.Codec // compression of appended batches
 	Now        func() time.Time  // defaults to time.Now
-	// Timestamp dates the records; nil: Now. With it, Now can be a clock that
-	// never jumps.
+	// Timestamp returns record timestamps, and defaults to Now. Setting it allows Now to be a monotonic clock.
 	Timestamp func() time.Time
 	LimitHit  func(limit string) // optional
 	Logger    *slog.Logger       // may be nil
-	// LazyFollowers feeds followers' views about once a second, not after each
-	// batch. A new leader then applies the last second before it serves.
+	// LazyFollowers updates followers' views about once a second instead of after each batch. A new leader must then apply up
+	// to a second of records before it serves requests.
 	LazyFollowers bool
 }
 
@@ -129,11 +126,9 @@ func (l Limits) withDefaults() Limits {
 	return l
 }
 
-// Do queues an event for the partition's shard, which runs fn once, on its
-// goroutine, in the order of the calls. It fails with ErrNotCoordinator,
-// ErrLoading, ErrBusy or ErrClosed, and then fn is never called. It does not wait
-// for fn. Where leadership ends before fn has run, fn runs all the same, before
-// Machine.Unload, and its appends fail.
+// Do queues fn to run once on the partition's shard goroutine, in call order, and does not wait for it. If Do returns
+// ErrNotCoordinator, ErrLoading, ErrBusy or ErrClosed, fn is never called. If leadership ends while fn is queued, fn still
+// runs, before Machine.Unload, but its appends fail.
 func (r *Runtime) Do(partition int32, fn func(now time.Time, m Machine, tx *Tx)) error {
 	err := errLeadershipEnded
 	if s := (*r.led.Load())[partition]; s != nil {
@@ -142,8 +137,8 @@ func (r *Runtime) Do(partition int32, fn func(now time.Time, m Machine, tx *Tx))
 	return r.currentStateError(partition, err)
 }
 
-// currentStateError turns errLeadershipEnded into the error that fits the partition's current state.
-// A led partition counts as loading.
+// currentStateError replaces errLeadershipEnded with the error for the partition's current state, which is ErrLoading if this
+// broker still leads it.
 func (r *Runtime) currentStateError(partition int32, err error) error {
 	switch {
 	case !errors.Is(err, errLeadershipEnded):

@@ -7,8 +7,8 @@ import (
 	"strandline/metadata/store"
 )
 
-// The marks of a key set in a view. After a write the set is non-empty. After a deletion,
-// a reader must check.
+// Values stored for each key set (the view keys that share a prefix; see Schema.SetBytes). A write marks the set as non-empty.
+// A deletion marks it as possibly empty, so readers must check for entries.
 const (
 	setNonEmpty   = "f"
 	setMaybeEmpty = "d"

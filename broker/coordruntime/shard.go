@@ -26,15 +26,14 @@ const (
 	endedPhase
 )
 
-// tickIntervalMin is the shortest time between two ticks: a machine whose deadline does not move
-// must not spin.
+// tickIntervalMin is the minimum time between ticks. It prevents a busy loop if a machine's deadline never advances.
 const tickIntervalMin = time.Millisecond
 
-// slowLoadThreshold is the load time from which a load is logged. A broker leads some fifty
-// partitions, most of them empty.
+// slowLoadThreshold is the load time above which a partition's load is logged. Faster loads are not logged, because a broker
+// leads about fifty partitions, most of them empty.
 const slowLoadThreshold = time.Second
 
-// keptBytesMax bounds the buffers that a shard keeps.
+// keptBytesMax is the size of the largest buffer that a shard keeps for reuse.
 const keptBytesMax = 256 << 10
 
 // eventsMax bounds the events that run between checks of the high watermark.
@@ -80,7 +79,8 @@ type inFlightBatches struct {
 	bytes   int
 }
 
-// inFlightBatch is an appended batch that is not in the view yet, or only callbacks that wait for the previous batch.
+// inFlightBatch is an appended batch that is not in the view yet. An entry without records holds callbacks that wait for the
+// previous batch.
 type inFlightBatch struct {
 	next      cluster.Offset // the offset after the batch
 	bytes     int
@@ -416,7 +416,7 @@ func (s *shard) scheduleCallbacks() {
 	}
 }
 
-// append appends the collected batch, whose records are the overlay up to mark.
+// append writes the collected batch to the log. mark is the number of the overlay's newest-layer records in that batch.
 func (s *shard) append(st partition.LogState, mark int) error {
 	if s.collector.builder.Count() == 0 {
 		return nil

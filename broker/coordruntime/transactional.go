@@ -7,8 +7,8 @@ import (
 	"strandline/internal/cluster"
 )
 
-// BeginVerification sets the guard that Tx.AppendTransactional needs; see
-// partition.Partition. It fails as Do does, or with the partition's error.
+// BeginVerification returns p with the verification guard that Tx.AppendTransactional requires; see partition.Partition. It
+// returns the errors of Do, or the partition's error.
 func (r *Runtime) BeginVerification(partition int32, p Producer, adds bool) (Producer, error) {
 	s, err := (*r.led.Load())[partition], errLeadershipEnded
 	if s != nil {
@@ -23,8 +23,8 @@ func (r *Runtime) BeginVerification(partition int32, p Producer, adds bool) (Pro
 	return p, err
 }
 
-// appendTransactional appends the batch of a transactional event at once. The partition may
-// refuse its producer, and that must fail no other event.
+// appendTransactional appends a transactional event's records immediately, in their own batch, so that no other event fails if
+// the partition rejects the producer.
 func (s *shard) appendTransactional(st partition.LogState, tx *Tx) {
 	if s.append(st, s.overlay.mark()) != nil {
 		return
@@ -36,9 +36,8 @@ func (s *shard) appendTransactional(st partition.LogState, tx *Tx) {
 	}
 }
 
-// awaitMarkers returns once the view has the markers that are committed now, or the shard
-// has stopped. Markers do not pass through the shard, so a transaction can be complete a
-// moment before the view shows it.
+// awaitMarkers blocks until the view has applied all transaction markers committed so far, or the shard stops. Markers are
+// appended without going through the shard, so the view can briefly lag behind a completed transaction.
 func (s *shard) awaitMarkers() {
 	if len(s.view.pending.publishedTxns()) == 0 || cluster.Offset(s.rep.applied.Load()) >= s.rep.p.LogState().HighWatermark {
 		return
@@ -66,7 +65,7 @@ func (s *shard) takeCaughtUpChan() (caughtUp chan struct{}) {
 	return caughtUp
 }
 
-// refreshView brings the view up to the high watermark, and then lets readers go on.
+// refreshView applies the log to the view up to the high watermark, and then wakes the readers waiting for that.
 func (s *shard) refreshView() (partition.LogState, error) {
 	if caughtUp := s.takeCaughtUpChan(); caughtUp != nil {
 		defer close(caughtUp)

@@ -123,8 +123,7 @@ func (v *view) mismatchReason(st partition.LogState, p Partition) string {
 	return ""
 }
 
-// missedTombstones says that compaction may have removed deletions that the view has not
-// seen.
+// missedTombstones reports whether compaction may have removed tombstones that the view has not applied.
 func (v *view) missedTombstones(st partition.LogState) bool {
 	return st.CompactedTombstonesBelow > max(v.next, v.begun)
 }
@@ -146,8 +145,7 @@ func (v *view) restart(st partition.LogState) error {
 	return nil
 }
 
-// advance applies the next decided batches, about maxBytes of them. It returns false if
-// there were none.
+// advance applies about maxBytes of batches below the high watermark. It returns false if there were none.
 func (v *view) advance(p Partition, maxBytes int) (bool, error) {
 	var err error
 	if cap(v.buf) > 2*maxBytes {
@@ -178,8 +176,8 @@ func (v *view) apply(batches []byte) error {
 	return v.applyTo(b, nil, batches)
 }
 
-// readsOwnWrites reports whether applying the batches must read its own uncommitted
-// changes. Markers require that.
+// readsOwnWrites reports whether applying the batches needs a Pebble batch that can be read before it is committed, as
+// transaction markers do.
 func (v *view) readsOwnWrites(batches []byte) bool {
 	for rest := batches; len(rest) > 0; {
 		batch, more, err := recordbatch.First(rest)
@@ -222,7 +220,7 @@ func (v *view) applyTo(b *store.WriteBatch, seen *store.Batch, batches []byte) e
 	return v.writeAt(b, at)
 }
 
-// writeAt commits a batch together with the position that it leads to.
+// writeAt commits b and the view's new log position atomically.
 func (v *view) writeAt(b *store.WriteBatch, at position) error {
 	v.value = at.append(v.value[:0])
 	b.Set(v.positionKey, v.value)
@@ -294,9 +292,8 @@ func parsePosition(value []byte) (position, bool) {
 // errBadView marks a malformed view entry.
 var errBadView = errors.New("malformed entry")
 
-// appendRecord encodes a record: offset, timestamp, then the view key where it is pending,
-// the key, and the value, each but the last with a length prefix. A tombstone ends with
-// the key and one bit in its length.
+// appendRecord encodes a record as: offset, timestamp, view key (only in an open transaction), key, value. Both keys have a
+// length prefix. A tombstone has no value, and is flagged by one bit in the key's length.
 func appendRecord(dst, viewKey []byte, r recordbatch.Record) []byte {
 	dst = binary.BigEndian.AppendUint64(dst, uint64(r.Offset))
 	dst = binary.BigEndian.AppendUint64(dst, uint64(r.Timestamp))
@@ -313,8 +310,7 @@ func appendRecord(dst, viewKey []byte, r recordbatch.Record) []byte {
 	return append(dst, r.Value...)
 }
 
-// parseRecord decodes what appendRecord made. The entry's slices are views of
-// value.
+// parseRecord decodes the output of appendRecord. The entry's slices alias value.
 func parseRecord(value []byte, pending bool) (Entry, error) {
 	var e Entry
 	if len(value) < 17 {

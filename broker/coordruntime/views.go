@@ -43,8 +43,8 @@ type Views struct {
 	closed bool
 }
 
-// OpenViews opens the views, or begins new ones. Only a folder that cannot be
-// written, or a lack of room or of descriptors, makes it fail.
+// OpenViews opens or creates the views' database. It fails only if the directory is not writable, or disk space or file
+// descriptors have run out.
 func OpenViews(cfg ViewsConfig) (*Views, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)

@@ -58,11 +58,10 @@ func OpenStores(b *config.Broker, keys *keystore.Set, fs disk.FS) (*Stores, erro
 
 func (s *Stores) file() string { return path.Join(s.broker.MetadataLogDir, storesFile) }
 
-// Check loads the stores that a change names, without using them.
+// Check verifies that the TLS key and trust stores in a config change can be loaded, without activating them.
 func (s *Stores) Check(c request.AlterConfig) error { return s.change(c, false) }
 
-// Apply uses the stores of a change that the metadata has accepted. Setting the same
-// location again reloads the file.
+// Apply activates the TLS key and trust stores of a committed config change. Setting the same location again reloads the file.
 func (s *Stores) Apply(c request.AlterConfig) error { return s.change(c, true) }
 
 func (s *Stores) change(c request.AlterConfig, apply bool) error {
@@ -129,8 +128,8 @@ func (s *Stores) listeners(keys []string) (names []string) {
 	return names
 }
 
-// unappliedOverrides returns the stored overrides without the stores that are in effect. A change
-// is stored just before Apply, so with later it also leaves out keys that Apply takes.
+// unappliedOverrides returns the stored config overrides, minus the TLS store settings already in effect. If later is set, it
+// also omits the keys that Apply handles, because a change reaches the metadata just before Apply runs.
 func (s *Stores) unappliedOverrides(stored map[string]string, later bool) map[string]string {
 	if s == nil {
 		return stored

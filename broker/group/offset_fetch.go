@@ -16,8 +16,8 @@ type OffsetFetchRequest struct {
 	Partitions []FetchPartition
 }
 
-// FetchPartition is a partition of an OffsetFetchRequest. A TopicID that is not
-// zero hides the offset of another topic of the same name.
+// FetchPartition is a partition of an OffsetFetchRequest. If TopicID is set, an offset committed for a different topic with the
+// same name is not returned.
 type FetchPartition struct {
 	Topic     string
 	TopicID   cluster.TopicID
@@ -39,7 +39,7 @@ type FetchedOffset struct {
 	Err         error
 }
 
-// NothingCommitted is the answer for a partition without an offset.
+// NothingCommitted returns the OffsetFetch result for a partition that has no committed offset.
 func NothingCommitted(p PartitionName, err error) FetchedOffset {
 	return FetchedOffset{PartitionName: p, Offset: cluster.NoOffset, LeaderEpoch: cluster.NoLeaderEpoch, Err: err}
 }

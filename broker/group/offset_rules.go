@@ -90,7 +90,7 @@ func CommitOffsets(now time.Time, cfg OffsetConfig, groupID string, rules Offset
 	return fx
 }
 
-// recordTextMax bounds a string in a record: its length has 16 bits there.
+// recordTextMax is the maximum length of a string in a record, whose length field is an int16.
 const recordTextMax = 1<<15 - 1
 
 // exceedsUTF16Length reports whether s has more than limit UTF-16 code units.

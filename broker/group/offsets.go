@@ -16,8 +16,7 @@ type CommittedOffset struct {
 	Metadata string
 	// CommitTime is when the coordinator received the commit.
 	CommitTime time.Time
-	// ExpireTime is set by clients of OffsetCommit 2 to 4 and wins over
-	// offsets.retention.minutes; zero: not set.
+	// ExpireTime overrides offsets.retention.minutes unless it is zero. Only OffsetCommit v2 to v4 can set it.
 	ExpireTime time.Time
 	// TopicID is zero if the client did not use ids (KIP-848).
 	TopicID cluster.TopicID
@@ -31,11 +30,9 @@ type CommitRequest struct {
 	InstanceID string
 	// Generation of a classic group, member epoch of a KIP-848 group.
 	Generation int32
-	// NoMemberEpochs: the client's version of OffsetCommit, below 9, knows no
-	// member epochs (KIP-848).
+	// NoMemberEpochs is true for OffsetCommit versions below 9, which do not support member epochs (KIP-848).
 	NoMemberEpochs bool
-	// Retention is how long the offsets are kept, from now on; negative: as
-	// configured (OffsetCommit 2 to 4 alone can say it).
+	// Retention is how long to keep the offsets. Negative means the broker's setting. Only OffsetCommit v2 to v4 set it.
 	Retention time.Duration
 	// Transactional: sent for a transaction (KIP-98).
 	Transactional bool

@@ -50,7 +50,7 @@ func ParseQueueKey(key []byte) (QueueKey, error) {
 // as available, with their previous delivery count.
 type RunState uint8
 
-// The states of runs. Their numbers are stored.
+// Delivery states of an offset range. The numeric values are persisted.
 const (
 	// RunAvailable: the records are to be delivered.
 	RunAvailable RunState = iota
@@ -71,8 +71,8 @@ type Run struct {
 
 // Queue is the stored state of one share group for one partition.
 type Queue struct {
-	// Start is the first offset that may be unfinished. cluster.NoOffset means undecided:
-	// the leader applies share.auto.offset.reset, and saves before it answers a fetch.
+	// Start is the first offset that may be unfinished. If it is cluster.NoOffset, the leader chooses it by
+	// share.auto.offset.reset, and saves the queue before answering a fetch.
 	Start cluster.Offset
 	// Runs ascend from Start without overlap. An offset in no run is available and
 	// has a delivery count of 0.
@@ -82,15 +82,14 @@ type Queue struct {
 	StateEpoch int64
 	// LeaderEpoch is the partition's leader epoch at the last load. It fences older leaders.
 	LeaderEpoch cluster.LeaderEpoch
-	// SavedEpoch is the LeaderEpoch of the last save, or the log's epoch at a later reset, or
-	// cluster.NoLeaderEpoch. A new leader truncates the queue at that epoch's end.
+	// SavedEpoch is the leader epoch at the last save or reset, or cluster.NoLeaderEpoch. A new leader truncates the queue to
+	// the end offset of that epoch.
 	SavedEpoch cluster.LeaderEpoch
-	// Sequence orders saves. The leader adds 1 for each new save. A load raises it
-	// above every save that an earlier load may still send.
+	// Sequence orders the saves of a queue. The leader increments it for each save. A load raises it far enough to fence any
+	// delayed save by a previous holder of the queue.
 	Sequence int64
-	// These count records since the queue's creation: those delivered again, those
-	// written to the dead-letter topic, those that the log start passed while they were
-	// unfinished, and those that were rejected or exhausted and got no dead letter.
+	// Record totals since the queue was created: redelivered; written to the dead-letter topic; deleted from the log while
+	// unfinished; and rejected or out of attempts without being written to the dead-letter topic.
 	Retries, DeadLetters, Expired, Dropped int64
 }
 
@@ -129,8 +128,8 @@ func (q Queue) Lag(end cluster.Offset) int64 {
 type LoadQueueRequest struct {
 	QueueKey
 	LeaderEpoch cluster.LeaderEpoch
-	// CheckStateEpoch, if not 0, makes the request a check that writes and fences
-	// nothing. It fails with ErrQueueFenced if the queue has another state epoch.
+	// CheckStateEpoch, if not 0, makes the request a read-only check that fences no earlier load. The check fails with
+	// ErrQueueFenced if the queue's state epoch differs.
 	CheckStateEpoch int64
 }
 
@@ -188,9 +187,8 @@ func (q Queue) Check() error {
 
 const queueVersion = 0
 
-// Append appends the value of the queue's record: a version of two bytes, and then
-// varints. A run is its distance from the previous one, its length less 1, its state
-// and its delivery count.
+// Append appends the encoded queue to dst: a two-byte version followed by varints. Each Run is encoded as its distance from the
+// previous run, its length minus 1, its state and its delivery count.
 func (q Queue) Append(dst []byte) []byte {
 	dst = binary.BigEndian.AppendUint16(dst, queueVersion)
 	for _, n := range [...]int64{

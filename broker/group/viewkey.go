@@ -35,10 +35,8 @@ const (
 // ErrNoKey: a record without a key cannot be in a compacted topic.
 var ErrNoKey = errors.New("a group record without a key")
 
-// AppendViewKey appends the key under which the view keeps a record: the same for
-// keys that mean the same, different for all others, and in the order of their parts.
-// A key that is not understood is kept as it is. The only error is ErrNoKey, with dst
-// as it was.
+// AppendViewKey appends the view key for a record key to dst. Two record keys share a view key only if they are equivalent, and
+// view keys sort by their fields. Unknown keys are copied unchanged. The only error is ErrNoKey, which leaves dst unchanged.
 func AppendViewKey(dst, recordKey []byte) ([]byte, error) {
 	if len(recordKey) == 0 {
 		return dst, ErrNoKey

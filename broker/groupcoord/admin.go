@@ -95,9 +95,8 @@ func describeAs[G liveGroup, D any](ctx context.Context, g *Groups, id string, t
 	return d, nil
 }
 
-// Delete implements broker/api's GroupAdmin. A group with many offsets loses them
-// in several steps, of which the last one deletes the group; a failure leaves the
-// remaining offsets.
+// Delete implements broker/api's GroupAdmin. It deletes a group's offsets in batches, and the group itself with the last batch.
+// After a failure, the offsets not yet deleted remain.
 func (g *Groups) Delete(ctx context.Context, groupID string) error {
 	if len(groupID) > stringBytesMax {
 		return group.ErrInvalidGroupID

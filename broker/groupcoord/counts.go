@@ -31,8 +31,7 @@ type Stats struct {
 	// Since the start: offsets committed, and offsets dropped because they had
 	// expired or their topic was deleted.
 	Commits, Expired int64
-	// Rebalances since the start, for each type. Where the broker assigns, each new
-	// target assignment is one.
+	// Rebalances counts rebalances since startup by group type. With server-side assignment, it counts new target assignments.
 	Rebalances map[group.Type]int64
 }
 

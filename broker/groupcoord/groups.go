@@ -27,8 +27,8 @@ func (Schema) AppendViewKey(dst, recordKey []byte) ([]byte, error) {
 	return group.AppendViewKey(dst, recordKey)
 }
 
-// SetBytes implements coordruntime.Schema: the offsets of a group form a key set, and so
-// are its own records if its kind has several.
+// SetBytes implements coordruntime.Schema. A group's offsets form one key set. Its other records form another, if its kind of
+// group is stored in several records.
 func (Schema) SetBytes(viewKey []byte) int {
 	isSet := func(k groupKind) bool { return k.multiRecord && viewKey[0] == byte(k.view) }
 	if len(viewKey) == 0 || viewKey[0] != byte(group.OffsetKind) && !slices.ContainsFunc(groupKinds, isSet) {

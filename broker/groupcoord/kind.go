@@ -9,8 +9,7 @@ import (
 	"strandline/broker/group"
 )
 
-// groupKinds are all kinds of groups. An id has the records of one kind. If a log has
-// those of several, the first kind here counts.
+// groupKinds lists all kinds of groups. If a log has records of several kinds for one group id, the first listed wins.
 var groupKinds = []groupKind{consumerKind, shareKind, streamsKind, classicKind}
 
 // groupKind describes classic, consumer, share or Streams groups. Offsets, deletion, expiry, listing, timers, loading and
@@ -18,15 +17,14 @@ var groupKinds = []groupKind{consumerKind, shareKind, streamsKind, classicKind}
 type groupKind struct {
 	typ  group.Type
 	view group.ViewKind
-	// head is the record that each group has exactly one of.
+	// head is the type of the group's main metadata record, of which each group has exactly one.
 	head group.RecordType
 	// member is the record that holds members. A group without it is idle.
 	member group.RecordType
 	// load rebuilds a group from its records. It may keep their bytes, but not the slice.
 	load func(g *Groups, now time.Time, id string, records []group.Record) (liveGroup, error)
 
-	// multiRecord says that a group has more records than its head; see Schema.SetBytes. Only such
-	// a kind has the fields below.
+	// multiRecord is true if a group is stored in several records; see Schema.SetBytes. The fields below are set only then.
 	multiRecord  bool
 	protocolType string
 	// target is the record that is written once for each rebalance.
@@ -41,7 +39,7 @@ type groupKind struct {
 type liveGroup interface {
 	group.OffsetRules
 	Listing() group.Listing
-	// Idle says that the view has all of the group's state, so it may leave memory.
+	// Idle reports whether the group's whole state is stored, so that it can be evicted from memory.
 	Idle() bool
 	// Deadline is when Tick is due; zero: never.
 	Deadline() time.Time
@@ -55,7 +53,7 @@ type liveGroup interface {
 	Expires() bool
 }
 
-// list yields the kind's groups in the view, each as it is without members.
+// list yields the stored groups of this kind, each listed as if it had no members.
 func (k groupKind) list(r coordruntime.Reader) iter.Seq2[group.Listing, error] {
 	if !k.multiRecord {
 		return listClassic(r)

@@ -45,8 +45,8 @@ func listClassic(r coordruntime.Reader) iter.Seq2[group.Listing, error] {
 // classicGroup is the liveGroup of classicKind.
 type classicGroup struct{ *classic.Group }
 
-// newSimpleGroup returns a group that has no record of its own. Its rules hold for an id
-// that has only offsets, and a first join makes it a full classic group.
+// newSimpleGroup returns an empty classic group without a metadata record. It supplies the offset rules for a group id that has
+// only offsets, and becomes a full classic group on the first join.
 func (g *Groups) newSimpleGroup(now time.Time, id string) classicGroup {
 	return classicGroup{classic.New(g.classic, id, now)}
 }

@@ -44,7 +44,7 @@ func newShareGroup(g *Groups, c *share.Group) *shareGroup {
 	return &shareGroup{Group: c, groups: g, queued: map[cluster.TopicID]int{}}
 }
 
-// Expires is false, as in Apache Kafka: a new group would skip the backlog.
+// Expires returns false, as in Apache Kafka: a share group that expired and was recreated would skip its backlog.
 func (c *shareGroup) Expires() bool { return false }
 
 func (c *shareGroup) Idle() bool { return c.Empty() }
@@ -138,8 +138,8 @@ func checkShareHeartbeat(groupID string, req share.HeartbeatRequest) error {
 	return cmp.Or(req.Check(), checkGroupID(groupID), checkSubscription(req.SubscribedTopics), checkStringLengths(texts...))
 }
 
-// shareHeartbeat runs the heartbeat if first is set, and creates missing queues of the
-// member's topics. more says that some are still missing.
+// shareHeartbeat handles the heartbeat if first is set, and creates a batch of the queues missing for the member's topics. It
+// reports whether more remain to be created.
 func (s *shard) shareHeartbeat(now time.Time, tx *coordruntime.Tx, id string, req share.HeartbeatRequest, first bool) (more bool) {
 	e, c, err := s.findShare(now, id, first && req.MemberEpoch == group.JoinEpoch)
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 	"strandline/broker/group/consumer"
 )
 
-// stringBytesMax bounds the strings that records keep: their lengths have 16 bits there.
+// stringBytesMax is the maximum length of a string in a record, whose length field is an int16.
 const stringBytesMax = math.MaxInt16
 
 // checkStringLengths refuses strings that no record can hold.

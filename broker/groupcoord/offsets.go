@@ -13,8 +13,8 @@ import (
 	"strandline/metadata/image"
 )
 
-// keyBytesMax bounds the names in the keys that one request reads or writes. A request gives
-// the group's id and a topic's name once, but the key of each partition repeats them.
+// keyBytesMax bounds the total size of the names in the offset keys that one request reads or writes. That can far exceed the
+// request's size, because each partition's key repeats the group id and topic name.
 const keyBytesMax = 16 << 20
 
 // checkKeys returns an error that wraps refusal if the partitions' keys exceed keyBytesMax.

@@ -12,7 +12,7 @@ import (
 	"strandline/metadata/image"
 )
 
-// storedQueues yields the queues under a prefix of the view, less those of topics that are gone for good.
+// storedQueues yields the share-group queues stored under a view key prefix, except those of permanently deleted topics.
 func storedQueues(r coordruntime.Reader, img *image.Image, prefix []byte) iter.Seq2[group.StoredQueue, error] {
 	return func(yield func(group.StoredQueue, error) bool) {
 		for e, err := range r.Scan(prefix) {
@@ -98,8 +98,8 @@ func (g *Groups) runInBatches(ctx context.Context, groupID string, create bool, 
 	}
 }
 
-// putQueues stores queues under new state epochs, and creates the group if need be. A reset
-// needs an empty group and replaces stored queues. Otherwise stored queues stay.
+// putQueues stores queues with new state epochs, creating the group if needed. With reset, the group must be empty and existing
+// queues are replaced. Without it, existing queues are kept.
 func (g *Groups) putQueues(ctx context.Context, groupID string, queues []group.StoredQueue, reset bool) error {
 	return g.runInBatches(ctx, groupID, true, func(s *shard, c *shareGroup, fx *group.Effects) (bool, error) {
 		if reset && !c.Empty() {
@@ -141,8 +141,8 @@ func (g *Groups) ResetQueues(ctx context.Context, groupID string, queues []group
 	return g.putQueues(ctx, groupID, queues, true)
 }
 
-// RestoreQueues stores those of the queues that the share group lacks, even if it has
-// members. If a group of another type has taken the id, it logs that and stores nothing.
+// RestoreQueues stores each given queue that the share group does not have yet, even if the group has members. If the id now
+// belongs to another type of group, it logs that and stores nothing.
 func (g *Groups) RestoreQueues(ctx context.Context, groupID string, queues []group.StoredQueue) error {
 	err := g.putQueues(ctx, groupID, queues, false)
 	if errors.Is(err, group.ErrGroupIDNotFound) {

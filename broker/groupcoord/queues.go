@@ -19,7 +19,7 @@ import (
 // that they fit one batch beside its other records.
 const queueBytesMax = 256 << 10
 
-// savesPerLoad is how far a load raises a queue's sequence: beyond any save in flight.
+// savesPerLoad is added to a queue's save sequence on each load, so that all saves still in flight become stale.
 const savesPerLoad = 1 << 32
 
 func queueRecord(k group.QueueKey, q group.Queue) group.Record {
@@ -85,8 +85,8 @@ func (s *shard) createQueues(now time.Time, img *image.Image, c *shareGroup, nam
 	return false, nil
 }
 
-// awaitsQueueRestore reports whether a recovery may yet bring back queues of a topic. A new
-// queue would take the place of such a one, and skip its backlog.
+// awaitsQueueRestore reports whether a cluster recovery may still restore share-group queues of the topic. A queue created
+// before then would take the restored queue's place and skip its backlog.
 func awaitsQueueRestore(img *image.Image, t *image.Topic) bool {
 	return img.Recovering() || t.Hold == cluster.HoldOffline
 }
@@ -188,8 +188,8 @@ func (s *shard) dropQueues(id string, chosen func(cluster.TopicID) bool, fx *gro
 	return false, nil
 }
 
-// sweepQueues scans the next queues, and drops those of topics that are gone for good. An undeleted
-// topic finds its queues again, and their leaders truncate them where its old epochs end.
+// sweepQueues scans the next share-group queues and drops those of permanently deleted topics. Queues of a topic that can be
+// undeleted are kept; after an undelete, their leaders truncate them to the end of the old leader epochs.
 func (s *shard) sweepQueues(tx *coordruntime.Tx) (done bool, err error) {
 	w, img := &s.sweep, s.g.cfg.Watch.Image()
 	var fx group.Effects

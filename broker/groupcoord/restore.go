@@ -12,7 +12,7 @@ import (
 	"strandline/metadata/image"
 )
 
-// Restore commits those of the offsets that the group lacks, even if it has members.
+// Restore commits the given offsets for partitions in which the group has none, even if the group has members.
 func (g *Groups) Restore(ctx context.Context, groupID string, offsets []group.CommitPartition) error {
 	r, err := g.runOnGroup(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.RequestToken) {
 		e, err := s.find(now, groupID)
@@ -37,8 +37,8 @@ func (g *Groups) Restore(ctx context.Context, groupID string, offsets []group.Co
 	return err
 }
 
-// awaitsRestore reports whether a request asks for offsets that a recovery may yet bring
-// back. A consumer that found none would fall back to auto.offset.reset.
+// awaitsRestore reports whether req asks for offsets that a cluster recovery may still restore. Answering that there are none
+// would make the consumer fall back to auto.offset.reset.
 func awaitsRestore(img *image.Image, req group.OffsetFetchRequest) bool {
 	return img.Recovering() || slices.ContainsFunc(req.Partitions, func(p group.FetchPartition) bool {
 		t, ok := img.Topic(p.Topic)

@@ -152,15 +152,14 @@ func recordBytes(records []group.Record) int {
 	return n
 }
 
-// apply carries out the effects of a group event (G2, G3).
+// apply appends a group event's records, and sends its replies once they are committed (G2, G3).
 func (s *shard) apply(tx *coordruntime.Tx, e *groupEntry, fx group.Effects) {
 	e.group = downgraded(e.group)
 	s.append(tx, fx, func(err error) { s.reloadAfterFailure(e, err) })
 	s.keepOrEvict(e)
 }
 
-// applyOffsets is apply for effects that change only offsets. A failure needs no
-// reload of the group.
+// applyOffsets is like apply for effects that change only offsets, so a failed append does not reload the group.
 func (s *shard) applyOffsets(tx *coordruntime.Tx, e *groupEntry, fx group.Effects) {
 	s.append(tx, fx, func(error) {})
 	s.keepOrEvict(e)

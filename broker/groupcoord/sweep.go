@@ -31,8 +31,7 @@ type sweep struct {
 	phase   int    // 0: offsets; n: the groups of groupKinds[n-1]; then queues
 	cursor  []byte // the view key to go on from
 	began   time.Time
-	// expiry is when a sweep next removes empty groups. As in Kafka, neither a start nor a
-	// deleted topic brings that forward.
+	// expiry is when a sweep next removes empty groups. As in Kafka, startup and topic deletion do not make it earlier.
 	expiry time.Time
 	// deleted are the names of topics that were deleted before the sweep began.
 	deleted map[string]time.Time
@@ -179,7 +178,7 @@ func (s *shard) sweepOffsets(now time.Time, tx *coordruntime.Tx) (done bool, err
 			continue
 		}
 		o.Pending = w.pending[o.PartitionName]
-		// A tombstone would also drop a pending offset of the next topic of that name.
+		// Skip a deleted topic's offset if a transaction is pending: the tombstone would also drop a recreated topic's offset.
 		if group.OffsetExpired(now, s.g.offsets, w.rules, o) || !o.Pending && w.topicDeleted(img, o) {
 			drop = append(drop, group.OffsetTombstone(k.Group, o.Topic, o.Partition))
 			bytes += recordBytes(drop[len(drop)-1:])

@@ -10,9 +10,8 @@ import (
 	"strandline/metadata/image"
 )
 
-// latestTopics keeps the topics of the newest image. Subscribers are called
-// after Watch.Image returns that image, so a client can have the response to
-// its change before they run. Its next heartbeat must see the change.
+// latestTopics caches the topics of the newest metadata image. It cannot rely on subscriber callbacks alone: a client may get
+// the response to a topic change before they run, and its next heartbeat must see that change.
 type latestTopics struct {
 	watch Watch
 	mu    sync.Mutex

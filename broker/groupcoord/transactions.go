@@ -13,8 +13,8 @@ import (
 	"strandline/broker/txnroute"
 )
 
-// verificationsMax bounds how often a commit is verified, if markers keep coming
-// between the verification and the append.
+// verificationsMax bounds the attempts to verify a transactional commit. Verification is repeated if a transaction marker
+// arrives between it and the append.
 const verificationsMax = 3
 
 // CommitInTransaction implements broker/api's Groups.
@@ -50,7 +50,7 @@ func (g *Groups) CommitInTransaction(ctx context.Context, groupID string, t grou
 	return group.CommitResponse{}, group.ErrCoordinatorLoading
 }
 
-// verify makes sure that a marker will follow the offsets in partition p (G5).
+// verify asks the transaction coordinator to confirm that partition p is in the transaction and will get its marker (G5).
 func (g *Groups) verify(ctx context.Context, p int32, t group.Transaction) (coordruntime.Producer, error) {
 	producer := coordruntime.Producer{ID: t.ProducerID, Epoch: t.ProducerEpoch}
 	if _, started := g.cfg.Watch.Image().Transactions(); !started {

@@ -31,7 +31,7 @@ func NewLeadership(cfg HandoverConfig) *Leadership {
 	return s
 }
 
-// Follow takes the broker's lease, and follows the image until cancel is called.
+// Follow sets the broker's lease and subscribes to metadata changes until cancel is called.
 func (s *Leadership) Follow(lease Lease) (cancel func()) {
 	s.Lease = lease
 	return s.cfg.Metadata.Subscribe(func(img *image.Image, _ *image.Delta) {
@@ -86,8 +86,8 @@ func (s *Leadership) Ready() (bool, []string) {
 	return s.inSync()
 }
 
-// inSync is the part of readiness that paces a rolling restart. It ignores replicas
-// that waiting would not help: those without a leader, offline, or being added.
+// inSync is the readiness check that this broker's replicas have rejoined their ISRs, which a rolling restart waits for. It
+// ignores replicas that are leaderless, offline or still being added, since waiting would not help them.
 func (s *Leadership) inSync() (bool, []string) {
 	if s.rejoined.Load() {
 		return true, nil

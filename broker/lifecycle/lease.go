@@ -11,8 +11,8 @@ import (
 	"strandline/metadata/image"
 )
 
-// lease says how long the controller cannot have replaced this broker unnoticed (F4).
-// It is immutable.
+// lease is the period during which the controller cannot have moved this broker's leaderships without its knowledge (F4). It is
+// immutable.
 type lease struct {
 	session time.Duration
 	until   time.Time
@@ -20,9 +20,9 @@ type lease struct {
 	noTakeoverUntil map[cluster.BrokerID]time.Time
 }
 
-// extendedByWitnesses returns the lease with the outcome of Cluster.LeaseWitnesses, asked at a time.
-// A future controller grants at least half a session. A broker that went down while
-// it could have led is no witness, because it may have accepted records.
+// extendedByWitnesses returns a copy of the lease, extended by the result of a Cluster.LeaseWitnesses call made at time asked.
+// This is safe because a future controller grants at least half a session. A broker that went down while it could have been
+// leader does not extend the lease, because it may have accepted records.
 func (s lease) extendedByWitnesses(asked time.Time, vouching []cluster.BrokerID, down map[cluster.BrokerID]time.Time) *lease {
 	next := map[cluster.BrokerID]time.Time{}
 	maps.Copy(next, s.noTakeoverUntil)
@@ -62,12 +62,12 @@ func (l *Lifecycle) LeaderMayBeStale(p *image.Partition) bool {
 	return !l.lease.Load().covers(l.cfg.Cluster.Image(), p, l.cfg.Registration.Broker, time.Now())
 }
 
-// SinceLeaseExpiry returns how long ago the controller's last lease ended, or a negative time.
-// Witnesses do not count, so it bounds how far the image and the catalog may lag.
+// SinceLeaseExpiry returns how long ago the last lease granted by the controller expired; it is negative while that lease is
+// valid. It ignores extensions by peers, so it bounds how stale this broker's metadata and tier catalog may be.
 func (l *Lifecycle) SinceLeaseExpiry() time.Duration { return time.Since(l.lease.Load().until) }
 
-// condition is what a heartbeat reports. A broker whose heartbeats arrive but are answered
-// too late would otherwise keep partitions that it does not serve.
+// condition returns the health to report in a heartbeat. An expired lease counts as unhealthy: a broker that gets
+// heartbeat responses too late would otherwise remain leader of partitions that it does not serve.
 func (l *Lifecycle) condition() cluster.Condition {
 	if s := l.lease.Load(); s.session > 0 && !time.Now().Before(s.until) {
 		return cluster.Unhealthy
@@ -75,8 +75,8 @@ func (l *Lifecycle) condition() cluster.Condition {
 	return l.cfg.Disks()
 }
 
-// mustDropLease reports whether a disk hangs and the image does not show the consequence yet.
-// The controller is then about to move partitions, and the image may never show it (F5).
+// mustDropLease reports whether a disk hangs and the metadata does not yet show that this broker has given up its partitions.
+// The controller is about to move them, and this broker may never see that update (F5).
 func (l *Lifecycle) mustDropLease() bool {
 	if l.cfg.Cluster == nil || l.cfg.Disks() != cluster.Unhealthy {
 		return false

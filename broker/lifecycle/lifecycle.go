@@ -21,8 +21,8 @@ type Cluster interface {
 	Image() *image.Image
 	// Controller returns the controller, and a channel that is closed when it changes.
 	Controller() (cluster.BrokerID, <-chan struct{})
-	// LeaseWitnesses returns the nodes that know no controller and see this broker
-	// active, and since when others are known to be down.
+	// LeaseWitnesses asks the other nodes to confirm this broker's lease. vouching lists the nodes that know of no controller
+	// and still see this broker as active. down gives the time since which each node is known to be down.
 	LeaseWitnesses(ctx context.Context) (vouching []cluster.BrokerID, down map[cluster.BrokerID]time.Time)
 }
 
@@ -109,7 +109,7 @@ func (l *Lifecycle) run() {
 			return
 		case <-timer.C:
 		case <-l.poke:
-		case <-elected: // a new controller elects only brokers that it has heard
+		case <-elected: // heartbeat now: a new controller elects only brokers that it has heard from
 		}
 		if l.cfg.Cluster != nil {
 			_, elected = l.cfg.Cluster.Controller()

@@ -10,9 +10,8 @@ import (
 // missedPingsMax is how many pings in a row a broker may miss before it counts as unreached.
 const missedPingsMax = 2
 
-// pingBrokers pings the other unfenced brokers four times in a session. Replication cannot
-// tell as much: it stops dialling a broker that has lost its partitions, and would not
-// notice that the link is back.
+// pingBrokers pings the other unfenced brokers four times per session timeout. Replication traffic is no substitute: followers
+// stop dialling a broker that leads no partitions, and would not notice that it is reachable again.
 func (l *Lifecycle) pingBrokers() {
 	missed := map[cluster.BrokerID]int{}
 	for {

@@ -93,7 +93,7 @@ func (m *stateMachine) handleResponse(result request.Result, err error, now time
 	case request.HeartbeatResult:
 		m.handleHeartbeatResult(r)
 		if m.leased && r.Session > 0 {
-			m.heartbeatEvery = min(m.heartbeatEvery, r.Session/3) // or the lease would lapse
+			m.heartbeatEvery = min(m.heartbeatEvery, r.Session/3) // heartbeat often enough to keep the lease from expiring
 		}
 	default:
 		return m.handleError(fmt.Errorf("unexpected answer %T", result), now)

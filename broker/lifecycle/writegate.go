@@ -77,8 +77,8 @@ func (t *WriteGate) awaitSilence(ctx context.Context) {
 	}
 }
 
-// AwaitsFailover reports whether a request asks for leaders. During a failover its answer
-// waits, or it would send the client back to the dead broker.
+// AwaitsFailover reports whether a request looks up leaders. Such a request is delayed during a failover, because an immediate
+// response would send the client back to the dead broker.
 func AwaitsFailover(q *wire.Request) bool {
 	return q.Key == wire.KeyMetadata || q.Key == wire.KeyFindCoordinator
 }

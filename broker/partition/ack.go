@@ -7,7 +7,7 @@ import (
 	"strandline/internal/planted"
 )
 
-// PendingAck is an append that is not yet as durable as its acks ask.
+// PendingAck tracks an append that has been written but is not yet flushed or replicated as its acks setting requires.
 type PendingAck struct {
 	done       chan struct{}
 	err        error
@@ -57,7 +57,7 @@ func (q *ackQueue) add(next cluster.Offset, c *PendingAck) {
 	c.queuesLeft++
 }
 
-// complete resolves everything that waits for an offset at or below bound.
+// complete resolves, with err, every pending ack that waits for an offset at or below bound.
 func (q *ackQueue) complete(bound cluster.Offset, err error) {
 	n := 0
 	for n < len(q.waiting) && q.waiting[n].next <= bound {
@@ -84,8 +84,8 @@ func (p *Partition) failAcksLocked(err error) {
 	p.mu.flusherDone.failAll(err)
 }
 
-// pendingAckLocked returns an ack that completes once all records below next are as durable as
-// acks requires, or nil if they already are.
+// pendingAckLocked returns an ack that completes once all records below next are flushed and replicated as required, or nil
+// if they already are.
 func (p *Partition) pendingAckLocked(acks int16, next cluster.Offset, flush bool) *PendingAck {
 	if acks == 0 {
 		return nil

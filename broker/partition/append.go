@@ -10,14 +10,12 @@ import (
 	"strandline/metadata/config"
 )
 
-// Append checks and appends whole batches. A nil PendingAck with a nil error means
-// that the append is already as durable as RequiredAcks asks; else the caller
-// waits for PendingAck.Done, or gives up, and the append stays.
+// Append validates and appends whole batches. If it returns a nil PendingAck and no error, RequiredAcks is already
+// satisfied. Otherwise the caller waits for PendingAck.Done; giving up the wait does not undo the append.
 //
-// The batches' own checks run before the write lock is taken, so that appends of
-// several connections to one partition share the processors; producer sequences,
-// offsets and the write are serialised. A duplicate of one of the producer's last
-// batches is answered with the original's offsets, and waits as the original did.
+// Batches are validated before the write lock is taken, so appends from several connections validate in parallel. Sequence
+// checks, offset assignment and the write are serialised. A duplicate of one of the producer's recent batches gets the
+// original's offsets, and waits for the same acknowledgement.
 func (p *Partition) Append(req AppendRequest) (AppendResult, *PendingAck, error) {
 	r, err := p.requireLeader(req.CurrentLeaderEpoch)
 	if err != nil {
@@ -77,8 +75,7 @@ func (p *Partition) afterAppend(req AppendRequest, result AppendResult, rolled b
 	return ack
 }
 
-// requireLeader returns the role if this replica leads under the epoch that the request
-// names.
+// requireLeader returns the current role, or an error unless this replica is the leader in the given leader epoch.
 func (p *Partition) requireLeader(epoch cluster.LeaderEpoch) (*role, error) {
 	if err := p.checkOnline(); err != nil {
 		return nil, err
@@ -118,7 +115,7 @@ func (p *Partition) checkAppendAllowed(req AppendRequest, r *role, settings *con
 	return nil
 }
 
-// CheckWritable returns an ErrWithheld while the partition must not change.
+// CheckWritable returns ErrWithheld while Config.Withheld forbids appends and deletions.
 func (p *Partition) CheckWritable() error {
 	if p.cfg.Withheld == nil {
 		return nil
@@ -152,8 +149,8 @@ func mapBatchError(name string, err error) error {
 	return wrap(name, ErrCorruptBatch, err)
 }
 
-// writeLocked appends; writeMu is held. The flag says that the append sealed a
-// segment, which then waits for a sync.
+// writeLocked appends the request's batches to the log; writeMu is held. The boolean result reports whether the append
+// sealed a segment, which then needs a sync.
 func (p *Partition) writeLocked(req AppendRequest, settings *config.Topic) (AppendResult, bool, error) {
 	r, err := p.requireLeader(req.CurrentLeaderEpoch)
 	if err != nil {

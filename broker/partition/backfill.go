@@ -15,8 +15,8 @@ import (
 // backfillStepBytes is how much Backfill reads and writes at a time.
 const backfillStepBytes = 1 << 20
 
-// NeedsBackfill reports whether the tier is off and still has records that this replica
-// lacks on disk. The replica reads those from the tier, and must not be compacted (P14).
+// NeedsBackfill reports whether tiering has been disabled while some records exist only in the remote tier. The replica
+// reads those records from the tier, and must not be compacted until it has copied them (P14).
 func (p *Partition) NeedsBackfill() bool {
 	if p.settings.Load().Tiered || p.log.LocalStartOffset() == p.log.StartOffset() {
 		return false

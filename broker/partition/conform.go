@@ -73,7 +73,7 @@ func (f batchValidator) validateAndConvert(req AppendRequest, settings *config.T
 	return out, err
 }
 
-// verifyBrokerBatches checks batches that a broker has made or prepared.
+// verifyBrokerBatches verifies batches that a broker built itself or has already validated with Prepare.
 func (f batchValidator) verifyBrokerBatches(records []byte) (validatedRecords, error) {
 	for rest, first := records, true; len(rest) > 0 || first; first = false {
 		b, more, err := recordbatch.First(rest)

@@ -8,7 +8,7 @@ import (
 	"strandline/internal/cluster"
 )
 
-// LogState is the state of the log as a tailing reader needs it.
+// LogState is a snapshot of the log's offsets and leadership, for readers that tail the log.
 type LogState struct {
 	LeaderEpoch cluster.LeaderEpoch
 	Leading     bool // this replica leads under LeaderEpoch

@@ -69,7 +69,7 @@
 //     copies those that it lacks from the tier before it is compacted.
 //   - P15 The log of a tiered topic is never compacted. If it was compacted before, it
 //     stays whole until the tier has every offset at which it may lack a tombstone.
-//   - P16 A segment that starts below the floor is sealed, and is removed as soon as
+//   - P16 A segment that starts in the remotely compacted range (RemoteLog.Floor) is sealed, and is removed as soon as
 //     P4 allows it.
 //   - P17 (B6) A forwarded transactional batch is not appended after a marker of its producer
 //     that the receiver's log lacked when the batch arrived there.

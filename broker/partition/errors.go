@@ -51,8 +51,8 @@ var (
 	// ErrInvalidTxnState: a batch outside the transaction that its producer
 	// has open.
 	ErrInvalidTxnState = errors.New("invalid transaction state")
-	// ErrUnverified: a batch would open a transaction without a valid guard. Nothing
-	// was appended, and the batch may be verified again.
+	// ErrUnverified: a batch would open a transaction that its coordinator has not confirmed. Nothing was appended, and the
+	// caller may repeat the verification.
 	ErrUnverified = errors.New("unverified transaction")
 	// ErrSendAgain: a batch of a bucket topic may have arrived out of order. Nothing was appended.
 	ErrSendAgain = producerstate.ErrSendAgain

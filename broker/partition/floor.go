@@ -2,8 +2,8 @@ package partition
 
 import "strandline/internal/cluster"
 
-// tierOnlyBelow returns the offset below which only the tier is read. Local copies below it
-// may hold values whose tombstones the tier has already removed.
+// tierOnlyBelow returns the offset below which reads must use the remote tier. Local segments below it may still hold
+// deleted values whose tombstones remote compaction has removed.
 func (p *Partition) tierOnlyBelow() cluster.Offset {
 	if p.cfg.Remote == nil {
 		return 0

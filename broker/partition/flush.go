@@ -5,7 +5,7 @@ import (
 	"errors"
 )
 
-// FlushSoon syncs the log in the background, where there is anything to sync.
+// FlushSoon starts a background sync of the log if it has unsynced data.
 func (p *Partition) FlushSoon() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -16,8 +16,8 @@ func (p *Partition) FlushSoon() {
 // current sync may have begun before this append.
 func (p *Partition) flushLocked() { p.markFlushDueLocked(true) }
 
-// markFlushDueLocked records that a sync is due. With start it starts the flusher. Without,
-// the sync is left to a running flusher or to FlushAppended.
+// markFlushDueLocked records that the log needs a sync, and starts the flusher goroutine if start is true. Otherwise a
+// running flusher or FlushAppended performs the sync.
 func (p *Partition) markFlushDueLocked(start bool) {
 	if p.mu.closed || p.checkOnline() != nil {
 		return
@@ -63,9 +63,8 @@ func (p *Partition) becomeFlusherLocked() bool {
 	return true
 }
 
-// FlushAppended runs the sync that appends with FlushLater have left, on the caller's
-// goroutine, and advances the watermarks. It returns at once if no sync is due or a
-// flusher is running.
+// FlushAppended performs the sync that was deferred by AppendRequest.FlushLater, on the caller's goroutine, and advances the
+// watermarks. It returns at once if no sync is due or a flusher is running.
 func (p *Partition) FlushAppended() {
 	p.mu.Lock()
 	mine := p.mu.flushAgain && !p.mu.closed && p.becomeFlusherLocked()

@@ -11,7 +11,7 @@ import (
 	"strandline/internal/planted"
 )
 
-// FetchPosition is what a follower asks its leader for next.
+// FetchPosition holds the values that a follower sends in its next fetch request.
 type FetchPosition struct {
 	Leader         cluster.BrokerID
 	LeaderEpoch    cluster.LeaderEpoch
@@ -19,8 +19,8 @@ type FetchPosition struct {
 	LastEpoch      cluster.LeaderEpoch // of the last record; NoLeaderEpoch in an empty log
 	LogStartOffset cluster.Offset      // durable
 	HighWatermark  cluster.Offset
-	// Unsynced says that the position must not be sent yet, because the leader would
-	// take it as durable. Call AwaitSynced and ask again.
+	// Unsynced is true if the records below Offset are not synced yet. The position must not be sent, because the leader
+	// would count it as durable. Call AwaitSynced and then FetchPosition again.
 	Unsynced bool
 	// Bucket says that the topic has write.path=bucket.
 	Bucket bool
@@ -38,8 +38,8 @@ type Fetched struct {
 	Boundaries      []Boundary     // where the leader's segments start; earlier releases send none
 }
 
-// FetchPosition returns false unless the replica is online and follows a leader. It
-// does not wait for the disk.
+// FetchPosition returns the position for the follower's next fetch, or false unless the replica is online and follows a
+// leader. It does not wait for the disk.
 func (p *Partition) FetchPosition() (FetchPosition, bool) {
 	r := p.role.Load()
 	if r.leading || r.Leader == cluster.NoBroker || p.checkOnline() != nil {
@@ -91,9 +91,9 @@ func (p *Partition) requireFollower(epoch cluster.LeaderEpoch) error {
 	return nil
 }
 
-// AppendFetched appends the leader's batches unchanged and adopts its high watermark
-// and log start offset. It may instead shorten the log, and it ignores an answer for
-// another offset than the log's end. FetchPosition tells how to go on in every case.
+// AppendFetched appends the leader's batches unchanged and adopts its high watermark and log start offset. It may truncate
+// the log instead, and it ignores a response whose fetch offset is not the log end offset. In every case, call FetchPosition
+// for the next fetch.
 func (p *Partition) AppendFetched(f Fetched) error {
 	var err error
 	if f.Records, err = verifyFetched(f); err != nil {
@@ -138,7 +138,7 @@ func verifyFetched(f Fetched) ([]byte, error) {
 	return f.Records[:len(f.Records)-len(rest)], nil
 }
 
-// needsAlignment reports whether the batches cannot simply be appended.
+// needsAlignment reports whether the fetched batches must go through alignAndAppend, which may first truncate the log.
 func (p *Partition) needsAlignment(f Fetched) bool {
 	if len(f.Records) == 0 {
 		return false
@@ -198,8 +198,8 @@ func (p *Partition) alignAndAppend(f Fetched) error {
 	return p.writeFetched(f)
 }
 
-// writeFetched appends verified batches; writeMu is held. The offsets are adopted on
-// a full disk too, since a higher log start is what frees it.
+// writeFetched appends verified batches; writeMu is held. It adopts the leader's high watermark and log start offset even if
+// the disk is full, because a higher log start offset frees space.
 func (p *Partition) writeFetched(f Fetched) error {
 	rolled, err := p.writeReplicated(f.Records, f.Boundaries)
 	end, settings := p.log.EndOffset(), p.settings.Load()

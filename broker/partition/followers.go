@@ -49,13 +49,14 @@ func (p *Partition) readForFollower(r *role, req ReadRequest) (ReadResult, error
 			result.Bytes, result.NextOffset = 0, req.Offset
 		}
 	}
-	// A follower that catches up may have begun in the middle of a segment, and needs its age.
+	// Send the segment boundaries. A follower that is catching up also gets the segment that contains its fetch offset,
+	// because it needs that segment's age.
 	result.Boundaries = p.log.log.Load().Boundaries(req.Offset, result.NextOffset, !electable)
 	result.Again = p.settings.Load().Bucket || req.Offset < p.log.EndOffset()
 	return result, nil
 }
 
-// recordFollowerFetch records a fetch that does not diverge. It reports whether the controller
+// recordFollowerFetch records the progress of a follower whose log matches the leader's. It reports whether the controller
 // could elect that follower.
 func (p *Partition) recordFollowerFetch(r *role, req ReadRequest, tombstones cluster.Offset) (electable bool, err error) {
 	p.mu.Lock()
@@ -148,7 +149,7 @@ func (p *Partition) eligibleForISR(id cluster.BrokerID, epoch cluster.BrokerEpoc
 	return active && registered == epoch
 }
 
-// proposalLocked returns the proposal that is due, or nil.
+// proposalLocked returns the ISR change to send to the controller now, or nil if there is none.
 func (p *Partition) proposalLocked(r *role, late []cluster.BrokerID, now time.Time) *ISRProposal {
 	if p.cfg.ISR == nil {
 		return nil
@@ -201,7 +202,7 @@ func (p *Partition) BeingCopied() bool {
 	return p.role.Load().leading && slices.ContainsFunc(p.mu.sync.followers, func(f follower) bool { return f.end < f.copyUntil })
 }
 
-// awaitLogStart waits until the followers hold the log start offset durably (P9).
+// awaitLogStart waits until the followers have persisted the given log start offset (P9).
 func (p *Partition) awaitLogStart(ctx context.Context, r *role, start cluster.Offset) error {
 	return p.awaitAsLeader(ctx, r, func() error {
 		p.mu.Lock()
@@ -213,7 +214,7 @@ func (p *Partition) awaitLogStart(ctx context.Context, r *role, start cluster.Of
 	})
 }
 
-// awaitAsLeader waits until obstacle returns nil under r's leader epoch.
+// awaitAsLeader waits until obstacle returns nil. It fails if this replica stops leading in r's leader epoch.
 func (p *Partition) awaitAsLeader(ctx context.Context, r *role, obstacle func() error) error {
 	w := NewWaiter()
 	p.AddWaiter(w)

@@ -11,10 +11,10 @@ import (
 	"strandline/internal/planted"
 )
 
-// Forwarded describes batches that Prepare has checked on a replica, perhaps on another one.
+// Forwarded accompanies batches that Prepare has already validated on the receiving broker, which may not be the leader.
 type Forwarded struct {
 	Arrival ArrivalPosition
-	// Bundled is where followers find the batches. Its Spans are nil if no bundle has them.
+	// Bundled locates the batches in a bundle object, from which followers can read them. Spans is nil if there is none.
 	Bundled bundle.Location
 }
 

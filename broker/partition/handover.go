@@ -2,10 +2,9 @@ package partition
 
 import "strandline/internal/cluster"
 
-// offerSealedForUpload is where a segment passes from the local log to the tier. It calls
-// Config.OnOffer once for each roll, as soon as the sealed segment is flushed (I6).
-// The archive then asks Archivable and uploads on its own goroutines, so a slow
-// store never delays the flusher.
+// offerSealedForUpload tells the archiver that a sealed segment can be uploaded. It calls Config.OnOffer once per roll, as
+// soon as the segment is flushed (I6). The archiver then calls Archivable and uploads on its own goroutines, so a slow
+// object store never delays the flusher.
 func (p *Partition) offerSealedForUpload() {
 	base := p.log.ActiveBase()
 	if p.cfg.OnOffer == nil || p.log.FlushedOffset() < base || !p.settings.Load().Tiered {

@@ -7,8 +7,8 @@ import (
 	"strandline/internal/cluster"
 )
 
-// firstLocalReadOffset returns the first offset that is read from the local log. That is
-// LocalLogStartOffset or the floor, unless a later segment was lost and the tier has it.
+// firstLocalReadOffset returns the first offset that is read from the local log: LocalLogStartOffset, or the end of the
+// remotely compacted range. It is higher if a later local segment was lost and the remote tier has its records.
 func (p *Partition) firstLocalReadOffset() cluster.Offset {
 	from := max(p.log.LocalStartOffset(), p.tierOnlyBelow())
 	holes := p.log.Lost()
@@ -33,7 +33,7 @@ func (p *Partition) offsetNotFoundError(offset cluster.Offset) error {
 	return fmt.Errorf("%s: %w: no segment holds offset %d at the moment", p.name, ErrRemote, offset)
 }
 
-// reportHole logs the offsets below the first local segment that are not remote.
+// reportHole logs the range of offsets below the first local segment that the remote tier does not have either.
 func (p *Partition) reportHole() {
 	compacted := p.log.Compacted() && !p.continuesTier() || p.importing()
 	if local, end := p.log.LocalStartOffset(), p.remoteEnd(); end < local && !compacted {
@@ -43,8 +43,8 @@ func (p *Partition) reportHole() {
 	}
 }
 
-// ChangedRange returns the offsets that a closed replica lost through changed files,
-// ignoring those in the tier.
+// ChangedRange returns the offsets that a closed replica lost because another process changed its files. Offsets that the
+// remote tier has are ignored.
 func (p *Partition) ChangedRange() (locallog.MissingRange, error) {
 	return p.log.log.Load().ChangedRange(max(p.log.StartOffset(), p.remoteEnd()))
 }

@@ -2,15 +2,14 @@ package partition
 
 import "strandline/internal/cluster"
 
-// CompactedBelow returns the end of the offsets that local compaction may have changed,
-// on this replica or, as far as it knows, on another. A tier must take those offsets from
-// a single replica, in an import.
+// CompactedBelow returns the end of the offsets that local compaction may have changed, on this replica or, as far as it
+// knows, on another. All offsets below it must be uploaded from a single replica; that upload is called an import.
 func (p *Partition) CompactedBelow() cluster.Offset {
 	return max(p.log.CompactedBelow(), min(cluster.Offset(p.compactedUntil.Load()), p.log.EndOffset()))
 }
 
-// SealForImport seals the active segment. It returns the log end offset and the leader
-// epoch of an import. No rewrite that began before the topic was tiered ends after it (P15).
+// SealForImport seals the active segment before a locally compacted log is uploaded, and returns the log end offset and
+// leader epoch. Once it returns, no compaction that began before the topic was tiered can change the log (P15).
 func (p *Partition) SealForImport() (cluster.Offset, cluster.LeaderEpoch, error) {
 	p.structure.Lock()
 	defer p.structure.Unlock()
@@ -37,22 +36,22 @@ func (p *Partition) offerImport() {
 	}
 }
 
-// mayImport reports whether the log is whole and may lack tombstones that the tier does
-// not have yet. It cannot continue another replica's objects, which may hold the deleted
-// values. So it stays whole and is imported if this replica is elected (P15).
+// mayImport reports whether the log is entirely local and may have lost tombstones to compaction at offsets that are not
+// uploaded yet. Objects from another replica may still hold the deleted values, so this log cannot extend them. It is kept
+// complete instead, and is uploaded in full if this replica is elected (P15).
 func (p *Partition) mayImport() bool {
 	return p.log.CompactedTombstonesBelow() > p.remoteEnd() && p.log.LocalStartOffset() <= p.catalogStart()
 }
 
-// TrimBelowFloor seals and removes the segments that start below the floor (P16). They
-// may hold values that the tier has erased. It takes no lock if there is nothing to do.
+// TrimBelowFloor seals and removes the local segments that start within the range compacted in the remote tier (P16),
+// because they may hold values that were erased there. It takes no lock if there is nothing to do.
 func (p *Partition) TrimBelowFloor() (removed int, bytes int64, err error) {
 	floor, log := p.tierOnlyBelow(), p.log.log.Load()
 	if floor <= log.SegmentBase(0) || p.checkOnline() != nil {
 		return 0, 0, nil
 	}
 	if p.log.ActiveBase() < min(floor, p.log.EndOffset()) {
-		err = p.Roll() // without room for a new segment, the sealed ones must still go
+		err = p.Roll() // if the disk is too full to roll, still remove the sealed segments
 	}
 	// The producer snapshot at the new local start must be durable first.
 	bound, below := min(p.trimBound(), log.SyncedSealedEnd()), cluster.NoOffset

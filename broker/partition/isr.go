@@ -15,16 +15,16 @@ const (
 	// belowWatermarkTimeout is how long an ISR member may fetch below the high watermark. One such fetch
 	// may be a late duplicate. If it goes on, the member has lost records.
 	belowWatermarkTimeout = 2 * time.Second
-	// FollowerReadEvery is how often a follower's session must repeat a read that has ReadResult.Again.
-	// The session may add one long poll, which is at most a quarter of the lag time.
+	// FollowerReadEvery is how often a follower's fetch session must repeat a read that set ReadResult.Again. One long poll,
+	// at most a quarter of replica.lag.time.max.ms, may add to that interval.
 	FollowerReadEvery = 2 * time.Second
 )
 
 // follower is the leader's knowledge of another replica.
 type follower struct {
 	id cluster.BrokerID
-	// inSync says that the image has it in the ISR. proposed says that a proposal
-	// under the current partition epoch added it, so the controller may have too.
+	// inSync is true if the metadata image lists the follower in the ISR. proposed is true if the leader asked to add it
+	// under the current partition epoch, so the controller may already have done so.
 	inSync, proposed bool
 
 	// hasFetched says that the follower has fetched, with the broker epoch and offsets below.
@@ -37,8 +37,8 @@ type follower struct {
 	catchUpTarget cluster.Offset
 	targetSetAt   time.Time
 
-	// copyUntil is where a copy of a compacted log is complete. checkedEnd and
-	// movedAt tell whether that copy still advances.
+	// copyUntil is the offset at which the follower finishes copying the compacted part of the log. checkedEnd and movedAt
+	// show whether it is still making progress.
 	copyUntil, checkedEnd cluster.Offset
 	movedAt               time.Time
 
@@ -51,9 +51,9 @@ func (f *follower) holdsHighWatermark() bool { return f.inSync || f.proposed }
 
 // isrTracker holds the leader's rules for the ISR. It does no I/O and reads no clock.
 //
-// The ISR itself comes only from the image. Even a refused proposal may have a
-// duplicate on its way to the controller, so only a new partition epoch ends the
-// doubt about it. After a failure the leader proposes the unchanged ISR to get one.
+// Only the metadata image changes the ISR. A rejected proposal may still have a duplicate in flight to the controller, so
+// its outcome is unknown until the partition epoch changes. After a failure, the leader therefore proposes the unchanged ISR
+// to force a new partition epoch.
 type isrTracker struct {
 	leaderEpoch    cluster.LeaderEpoch
 	partitionEpoch cluster.PartitionEpoch
@@ -62,7 +62,7 @@ type isrTracker struct {
 	waiting   bool
 	failedAt  time.Time
 	checkedAt time.Time // when addSilentFollowers last ran
-	// idle says that the last ISR check found nothing that time alone could change.
+	// idle is true if ISR checks are suspended, because their result cannot change until the partition does.
 	idle bool
 }
 
@@ -173,8 +173,8 @@ func (s *isrTracker) updateIdle(log leaderOffsets) bool {
 	return s.idle
 }
 
-// addSilentFollowers adds the members that have stopped fetching to late. A bucket topic's clients are
-// sent to its members, so one that is cut off must leave even if the log is idle.
+// addSilentFollowers appends to late the ISR members that have stopped fetching. With write.path=bucket, clients are
+// directed to ISR members, so an unreachable member must leave the ISR even if the log is idle.
 //
 // A long gap between two checks counts only in part. The leader's own process was paused
 // then, and has not read the fetches that wait for it.
@@ -190,14 +190,14 @@ func (s *isrTracker) addSilentFollowers(late []cluster.BrokerID, lagMax time.Dur
 	return late
 }
 
-// caughtUp reports whether the follower holds all that any leader may have
-// acknowledged, and none of the deleted records.
+// caughtUp reports whether the follower has every record that any leader may have acknowledged, and no record below the log
+// start offset.
 func (f *follower) caughtUp(log leaderOffsets) bool {
 	return f.hasFetched && f.end >= max(log.highWatermark, log.epochStart) && f.start >= log.start
 }
 
-// propose returns the next ISR to send to the controller, or nil. The followers that
-// it adds count from now on.
+// propose returns the next ISR to send to the controller, or nil. From now on, the high watermark also waits for the
+// followers that the proposal adds.
 func (s *isrTracker) propose(isr, late []cluster.BrokerID, log leaderOffsets, eligible isrEligibleFunc, now time.Time) []cluster.BrokerID {
 	pause := now.Sub(s.failedAt)
 	if s.waiting || pause < proposalBackoff {

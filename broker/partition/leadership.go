@@ -8,13 +8,12 @@ import (
 	"strandline/internal/cluster"
 )
 
-// BeginRole takes the role that the image gives: leader where Leadership names
-// this broker, else follower. An older leader epoch than the present one is
-// ignored; the same one changes the in-sync set only. Calls come one at a time.
+// BeginRole makes the replica the leader if l names this broker, and a follower otherwise. An older leader epoch is ignored,
+// and the current epoch only updates the ISR. Calls must not overlap.
 //
-// A new leader that must read the remote tier (P7) gets a function that does so. The
-// replica neither leads nor follows until that has succeeded. The function may run
-// beside later role changes, and does nothing if one has overtaken it.
+// If a new leader must first read the remote tier (P7), BeginRole returns a finish function that does so. The replica
+// neither leads nor follows until finish succeeds. finish may run concurrently with later role changes, and does nothing if
+// one of them has superseded it.
 func (p *Partition) BeginRole(l Leadership) (finish func(context.Context) error, err error) {
 	if err := p.checkOnline(); err != nil {
 		return nil, err
@@ -35,8 +34,8 @@ func (p *Partition) BeginRole(l Leadership) (finish func(context.Context) error,
 	}, nil
 }
 
-// enterRole applies any change but the start of a leadership. For that it returns an
-// interim role, which already refuses the former leader's batches.
+// enterRole applies a role change and returns nil, unless this replica has just been elected leader. In that case it sets
+// and returns an interim role that rejects the former leader's batches; becomeLeader completes the change.
 func (p *Partition) enterRole(l Leadership) (elected *role) {
 	p.writeMu.Lock()
 	defer p.writeMu.Unlock()
@@ -74,8 +73,7 @@ func (p *Partition) continueLeadership(old *role, l Leadership) {
 	p.offerImport()
 }
 
-// Role returns the leadership that the replica last took. Its Leader is NoBroker after
-// Resign.
+// Role returns the leadership state that was last applied. Its Leader is NoBroker after Resign.
 func (p *Partition) Role() Leadership { return p.role.Load().Leadership }
 
 // becomeLeader makes this replica the leader under a new epoch.

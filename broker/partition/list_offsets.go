@@ -72,8 +72,8 @@ func (p *Partition) ListOffset(ctx context.Context, req ListOffsetRequest) (List
 	return noOffset, nil
 }
 
-// lookupError keeps a batch whose records do not decompress, which a client can
-// write, from taking the replica offline.
+// lookupError maps the error of an offset lookup. A batch that cannot be decompressed does not take the replica offline,
+// because a client may have written it that way.
 func (p *Partition) lookupError(err error) error {
 	if errors.Is(err, recordbatch.ErrCorrupt) {
 		return p.wrap(ErrCorruptBatch, err)

@@ -10,8 +10,7 @@ import (
 	"strandline/internal/due"
 )
 
-// remoteEnd returns RemoteEndOffset as last published, or LogStartOffset where
-// nothing is remote.
+// remoteEnd returns the last published RemoteEndOffset, or LogStartOffset if the partition has no remote segments.
 func (p *Partition) remoteEnd() cluster.Offset {
 	start := p.log.StartOffset()
 	if p.cfg.Remote == nil {
@@ -24,11 +23,9 @@ func (p *Partition) remoteEnd() cluster.Offset {
 	return max(end, start)
 }
 
-// DeleteRecords moves LogStartOffset to offset (NoOffset: the high watermark)
-// and returns it once it is durable, on the followers too (P9).
-// An offset at or below LogStartOffset
-// changes nothing; one past the high watermark, or another negative one, fails
-// with ErrOffsetOutOfRange.
+// DeleteRecords advances LogStartOffset to offset, or to the high watermark for NoOffset. It returns the new start once it
+// is durable, on the followers too (P9). An offset at or below LogStartOffset changes nothing. An offset past the high
+// watermark, or any other negative offset, fails with ErrOffsetOutOfRange.
 func (p *Partition) DeleteRecords(ctx context.Context, offset cluster.Offset) (cluster.Offset, error) {
 	r, err := p.requireLeader(cluster.NoLeaderEpoch)
 	if err != nil {
@@ -72,9 +69,8 @@ func (p *Partition) DeleteRecords(ctx context.Context, offset cluster.Offset) (c
 	return start, nil
 }
 
-// AdvanceLogStart moves LogStartOffset forward for retention; an offset at or
-// below the present one changes nothing, one past the high watermark fails. It
-// is durable when it returns.
+// AdvanceLogStart durably advances LogStartOffset for retention. An offset at or below the current start changes nothing,
+// and an offset past the high watermark is an error.
 func (p *Partition) AdvanceLogStart(ctx context.Context, to cluster.Offset) (cluster.Offset, error) {
 	r, err := p.requireLeader(cluster.NoLeaderEpoch)
 	if err != nil {
@@ -126,9 +122,8 @@ func (p *Partition) advanceLogStart(ctx context.Context, r *role, to cluster.Off
 	return p.publishLogStart(to), nil
 }
 
-// mirrorLogStart copies a tiered log's start into the checkpoint, from which a catalog
-// that was restored from a backup is repaired. A full disk does not fail the deletion:
-// the catalog has the offset, and the next periodic checkpoint writes it.
+// mirrorLogStart copies a tiered log's start offset into the local checkpoint, which is used to repair a catalog restored
+// from a backup. A full disk is not an error: the catalog has the offset, and the next periodic checkpoint writes it.
 func (p *Partition) mirrorLogStart(ctx context.Context) error {
 	p.startMu.Lock()
 	defer p.startMu.Unlock()
@@ -206,12 +201,12 @@ func (p *Partition) refreshLogStart() cluster.Offset {
 	return p.log.StartOffset()
 }
 
-// RemoteAdvanced tells the partition that its catalog entry has changed. It may wait for
-// an append in progress.
+// RemoteAdvanced tells the partition that its entry in the catalog of remote segments has changed. It may wait for an append
+// in progress.
 func (p *Partition) RemoteAdvanced() { p.refreshLogStart() }
 
-// BatchBase returns the base offset of the local batch that holds offset, or
-// offset itself where the log ends there or it is not local.
+// BatchBase returns the base offset of the local batch that contains offset. It returns offset itself if that is the log end
+// offset or is not in the local log.
 func (p *Partition) BatchBase(offset cluster.Offset) (cluster.Offset, error) {
 	if offset >= p.log.EndOffset() || offset < p.log.LocalStartOffset() {
 		return offset, nil
@@ -234,8 +229,8 @@ func (p *Partition) Roll() error {
 	return p.afterRoll(rolled, err)
 }
 
-// RollIfDue seals the active segment where segment.ms has passed, or the log ends where the
-// uploaded or deleted records do. A follower learns in that way that an idle leader has sealed.
+// RollIfDue seals the active segment if segment.ms has passed, or if all its records are already uploaded or deleted. The
+// second rule lets a follower roll at the same offset as an idle leader.
 func (p *Partition) RollIfDue() error {
 	p.writeMu.Lock()
 	defer p.writeMu.Unlock()
@@ -260,8 +255,8 @@ func (p *Partition) afterRoll(rolled bool, err error) error {
 	return nil
 }
 
-// TrimLocal removes local segments that end at or below the offset, no further
-// than LogStartOffset, or RemoteEndOffset as last published (P4).
+// TrimLocal removes the local segments that end at or below the given offset. It removes only records that are below
+// LogStartOffset or below the last published RemoteEndOffset (P4).
 func (p *Partition) TrimLocal(below cluster.Offset) (removed int, bytes int64, err error) {
 	p.structure.Lock()
 	defer p.structure.Unlock()
@@ -277,9 +272,9 @@ func (p *Partition) TrimLocal(below cluster.Offset) (removed int, bytes int64, e
 	return removed, bytes, p.handleLogError(err)
 }
 
-// Sweep does the log's periodic duties: it removes files after their delay, and
-// forgets idle producers. It returns when it, RollIfDue, FlushDue or TrimBelowFloor may next
-// have work, unless Config.OnChange is called before. Call it ahead of those.
+// Sweep deletes files whose deletion delay has passed and expires idle producers. It returns the earliest time at which
+// Sweep, RollIfDue, FlushDue or TrimBelowFloor may have work, unless Config.OnChange is called first. Call Sweep before
+// those other methods.
 func (p *Partition) Sweep() (next time.Time, err error) {
 	now, settings := p.cfg.Now(), p.settings.Load()
 	p.writeMu.Lock()
@@ -302,20 +297,19 @@ func (p *Partition) Sweep() (next time.Time, err error) {
 	return due.Earliest(next, removal), p.handleLogError(err)
 }
 
-// FlushDue says that flush.ms or a sealed segment ask for a sync.
+// FlushDue reports whether the log needs a sync, because flush.ms has passed or a sealed segment is unsynced.
 func (p *Partition) FlushDue() bool {
 	return p.checkOnline() == nil && (p.log.FlushDue(p.cfg.Now()) || p.log.FlushedOffset() < p.log.ActiveBase())
 }
 
-// Flushing says that a sync is under way, or waits for its turn.
+// Flushing reports whether a sync of the log is running or queued.
 func (p *Partition) Flushing() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.mu.flushing
 }
 
-// PurgeDeletedFiles removes the files of removed segments without waiting for their
-// delay, for a disk that is full.
+// PurgeDeletedFiles frees disk space by deleting the files of removed segments without waiting for file.delete.delay.ms.
 func (p *Partition) PurgeDeletedFiles() error {
 	if p.checkOnline() != nil {
 		return nil
@@ -324,7 +318,7 @@ func (p *Partition) PurgeDeletedFiles() error {
 	return p.handleLogError(err)
 }
 
-// VerifyMaxTimestamps verifies the segments' greatest timestamps, which retention goes by.
+// VerifyMaxTimestamps verifies each segment's maximum timestamp, on which time-based retention depends.
 func (p *Partition) VerifyMaxTimestamps() error {
 	p.log.moving.RLock()
 	defer p.log.moving.RUnlock()

@@ -24,8 +24,8 @@ type Config struct {
 	Topic          string // the topic's name
 	Self           cluster.BrokerID
 	Settings       config.Topic
-	// Log is the replica's log, open, with RemoteBelow where Remote is set.
-	// The partition owns it from New on and is its only writer.
+	// Log is the replica's open log. If Remote is set, it must have been opened with locallog.Config.RemoteBelow. The
+	// partition takes ownership of it and is its only writer.
 	Log *locallog.Log
 	// HighWatermark is the last checkpointed high watermark, or NoOffset if unknown.
 	HighWatermark cluster.Offset
@@ -50,10 +50,10 @@ type Config struct {
 	// DiskFull says that the free space of the log directory is below its
 	// reserve. Nil: never.
 	DiskFull func() bool
-	// Withheld returns why the leader must neither append nor raise the log start offset.
-	// It must not block. Nil: never.
+	// Withheld returns an error while the leader must neither append nor raise the log start offset. It must not block, and
+	// may be nil.
 	Withheld func(cluster.TopicPartition) error
-	// Shortage says what the full log directory lacks. It may be nil.
+	// Shortage returns the reason why the log directory counts as full. It may be nil.
 	Shortage func() DiskShortage
 	// OnNoSpace, if set, is called when a write finds the disk full. It must not
 	// block.
@@ -87,8 +87,8 @@ type Partition struct {
 	offline  atomic.Pointer[offlineError]
 	offered  atomic.Int64 // base offset of the active segment when OnOffer was last called
 
-	// Bounds, for readers without a lock: written under mu, highWatermark
-	// before lastStable, and read in the other order (P1).
+	// These offsets are written under mu and read without a lock. Write highWatermark first and read lastStable first, so
+	// that readers never see lastStable above highWatermark (P1).
 	highWatermark atomic.Int64
 	lastStable    atomic.Int64
 	// nextStart is the log start offset that is being published, or 0.
@@ -101,7 +101,7 @@ type Partition struct {
 	// checkpointCap caps the checkpointed offsets while the log is being truncated.
 	checkpointCap atomic.Pointer[Checkpoints]
 
-	// startMu keeps truncations out while a log start offset goes into the checkpoint.
+	// startMu blocks truncations while a log start offset is written to the checkpoint file.
 	startMu disk.Mutex
 	// structure serialises the removal and replacement of segments. It is taken
 	// before writeMu.
@@ -110,7 +110,7 @@ type Partition struct {
 	// writeMu serialises appends, rolls, truncations and role changes.
 	writeMu disk.Mutex
 	hasLed  bool // this replica has been leader since the log was opened; under writeMu
-	// lastCopyStep is the last step of a copy of a compacted log; under writeMu.
+	// lastCopyStep records this follower's last fetch from the compacted part of the leader's log; under writeMu.
 	lastCopyStep copyStep
 	// verifications holds the transaction verifications of the current leadership; under writeMu.
 	verifications producerstate.Verifications
@@ -133,7 +133,7 @@ type Partition struct {
 		// end is the log end offset up to which txns is current.
 		end  cluster.Offset
 		txns producerstate.UnstableTxns
-		// cutting holds the last stable offset still while a truncation outdates txns.
+		// cutting is true during a truncation. txns is stale then, so the last stable offset must not advance.
 		cutting       bool
 		flush         ackQueue // appends that wait for FlushedOffset
 		unsyncedBytes int64    // appended since the last sync began
@@ -275,7 +275,7 @@ func LogSettings(t config.Topic) locallog.Settings {
 // flush.messages is 1, or flush.ms is 0.
 func syncsEveryAppend(t *config.Topic) bool { return t.FlushMessages == 1 || t.FlushInterval == 0 }
 
-// checkOnline returns why nothing can be served, or nil.
+// checkOnline returns an error if the replica is offline or closed.
 func (p *Partition) checkOnline() error {
 	if o := p.offline.Load(); o != nil {
 		return o.err

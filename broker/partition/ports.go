@@ -27,24 +27,22 @@ type RemoteLog interface {
 	// LastEpoch returns the leader epoch of the last published batch, with
 	// RemoteEndOffset. It is NoLeaderEpoch if no other replica can have published one.
 	LastEpoch(tp cluster.TopicPartition) (cluster.LeaderEpoch, cluster.Offset)
-	// ReachableEnd returns how far this broker is known to reach the objects from an
-	// offset on. It is at most RemoteEndOffset, and falls when an object is replaced or found bad.
+	// ReachableEnd returns the end of the remote offsets, starting at from, whose objects this broker is known to be able to
+	// read. It is at most RemoteEndOffset, and decreases when an object is replaced or found to be bad.
 	ReachableEnd(tp cluster.TopicPartition, from cluster.Offset) cluster.Offset
 	// Repairing reports whether this broker needs local records in [from, to) to upload a bad object again.
 	Repairing(tp cluster.TopicPartition, from, to cluster.Offset) bool
 	// LiveBytes returns the bytes of the live remote segments, 0 if unknown.
 	LiveBytes(tp cluster.TopicPartition) int64
-	// Read returns whole batches from the one that holds the offset on. It
-	// fails with ErrOffsetOutOfRange where no live segment holds the offset,
-	// and with the context's error while the read goes on into the cache.
+	// Read returns whole batches, starting with the one that contains the offset. It returns ErrOffsetOutOfRange if no live
+	// segment contains it. If ctx ends first, it returns ctx's error and the download continues into the cache.
 	Read(ctx context.Context, tp cluster.TopicPartition, read RemoteRead) (RemoteSlice, error)
 	// OffsetForTimestamp finds the first record at or above from with a
 	// timestamp at or above ts; ok is false where the tier has none.
 	OffsetForTimestamp(ctx context.Context, tp cluster.TopicPartition, ts int64, from cluster.Offset) (found TimestampOffset, ok bool, err error)
-	// EpochEnd answers as leaderepoch.List.EndOffset for epochs that only the
-	// catalog still knows.
+	// EpochEnd is like leaderepoch.List.EndOffset, for old leader epochs that only the catalog of remote segments records.
 	EpochEnd(tp cluster.TopicPartition, epoch cluster.LeaderEpoch) (found cluster.LeaderEpoch, end cluster.Offset, ok bool)
-	// State returns what a leader needs to continue at RemoteEndOffset.
+	// State returns the leader epochs and producer state that a log needs to continue at RemoteEndOffset.
 	State(ctx context.Context, tp cluster.TopicPartition) (RemoteState, error)
 }
 
@@ -55,12 +53,10 @@ type RemoteRead struct {
 	MaxBytes    int
 	MinOneBatch bool // return the first batch even where it is larger than MaxBytes
 	Committed   bool // return the aborted transactions too
-	// SkipEmptied leaves out the batches without records of rewritten and imported
-	// objects, because several clients fail on them. One that ends at Bound is
-	// returned, alone: a consumer has no other way to reach the end.
+	// SkipEmptied omits the batches that compaction has emptied, because several clients fail on them. An empty batch that
+	// ends at Bound is still returned, on its own, because a consumer could not reach the end otherwise.
 	SkipEmptied bool
-	// LocalFrom is where the reader will go on in the local log, so nothing from there on is
-	// read ahead. 0: nowhere.
+	// LocalFrom is the offset at which the reader switches to the local log; read-ahead stops there. 0 means no limit.
 	LocalFrom cluster.Offset
 }
 

@@ -20,8 +20,8 @@ func (p *Partition) bounds() readBounds {
 	var b readBounds
 	b.start = p.log.StartOffset()
 	b.stable = p.LastStableOffset()
-	// A deletion can push the last stable offset into an open transaction. With the
-	// former start, a reader would take the records in between as committed.
+	// Reload the log start offset. DeleteRecords can push the last stable offset into an open transaction, and with the old
+	// start a reader would treat that transaction's deleted records as committed.
 	b.start = max(b.start, min(b.stable, max(cluster.Offset(p.nextStart.Load()), p.log.StartOffset())))
 	b.highWatermark = p.HighWatermark()
 	b.end = p.log.EndOffset()
@@ -39,8 +39,8 @@ func (b readBounds) visibleEnd(replica cluster.BrokerID, committed bool) cluster
 	return b.highWatermark
 }
 
-// Read reads the local log and never blocks on the remote tier. A read at the
-// bound of what the reader may see, or between it and the log's end, is empty.
+// Read reads the local log and never blocks on the remote tier. The result is empty if the offset lies between the reader's
+// limit (the high watermark or last stable offset) and the log end offset.
 func (p *Partition) Read(req ReadRequest) (ReadResult, error) {
 	r, err := p.requireReadableRole(req.CurrentLeaderEpoch, p.followerMayServe(req))
 	if err != nil {
@@ -72,8 +72,8 @@ func (p *Partition) requireReadableRole(epoch cluster.LeaderEpoch, anyReplica bo
 	return r, p.checkLeaderEpoch(r, epoch)
 }
 
-// followerMayServe leaves offsets past this log to the leader. ErrOffsetOutOfRange from a
-// follower that lags could make a consumer give up a valid position.
+// followerMayServe reports whether a follower may answer a consumer's read. Offsets past its log are left to the leader,
+// because ErrOffsetOutOfRange from a lagging follower could make the consumer reset a valid position.
 func (p *Partition) followerMayServe(req ReadRequest) bool {
 	return req.AnyReplica && req.Replica < 0 && (req.PastEnd || req.Offset <= p.log.EndOffset())
 }
@@ -150,9 +150,8 @@ func (p *Partition) withOffsets(req ReadRequest, b readBounds, r ReadResult) Rea
 	return r
 }
 
-// ReadRemote reads from the remote tier, for a read that Read answered with
-// Remote. It blocks; the caller runs several at once. Where the context ends
-// first it fails with ErrRemoteTimeout while the read goes on into the cache.
+// ReadRemote reads from the remote tier after Read has set ReadResult.Remote. It blocks, so callers run several
+// concurrently. If ctx ends first, it returns ErrRemoteTimeout and the download continues into the cache.
 func (p *Partition) ReadRemote(ctx context.Context, req ReadRequest) (ReadResult, error) {
 	for range readAttemptsMax {
 		if _, err := p.requireReadableRole(req.CurrentLeaderEpoch, p.followerMayServe(req)); err != nil {
@@ -231,9 +230,8 @@ func (p *Partition) divergesInGap(offset cluster.Offset, epoch cluster.LeaderEpo
 	return &Divergence{LeaderEpoch: epoch, EndOffset: start + cluster.Offset(kept)}, p.handleLogError(failure)
 }
 
-// EpochEnd answers OffsetForLeaderEpoch: the largest epoch at or below the
-// asked one and its exclusive end; NoLeaderEpoch and NoOffset where there is
-// none.
+// EpochEnd answers OffsetForLeaderEpoch. It returns the largest epoch at or below the requested one and its exclusive end
+// offset, or NoLeaderEpoch and NoOffset if there is none.
 func (p *Partition) EpochEnd(current, epoch cluster.LeaderEpoch) (cluster.LeaderEpoch, cluster.Offset, error) {
 	if _, err := p.requireLeader(current); err != nil {
 		return cluster.NoLeaderEpoch, cluster.NoOffset, err

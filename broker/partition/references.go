@@ -12,15 +12,15 @@ import (
 // referencesMax bounds a partition's bundle references while its high watermark stands still.
 const referencesMax = 4096
 
-// Reference stands for one batch. The follower reads the batch from a bundle, and
-// replaces its header with the one that the leader wrote.
+// Reference is sent to a follower instead of a batch's bytes. The follower reads the batch from a bundle in the object
+// store, and replaces its header with the one that the leader wrote.
 type Reference struct {
 	Header [recordbatch.HeaderBytes]byte
 	Ref    bundle.Ref
 }
 
-// referenceTable lists a leader's batches that are in bundles and that a member of the ISR may
-// still lack, by offset. It is in memory only, and a missing entry costs only traffic.
+// referenceTable lists, by offset, the bundle locations of the batches that an ISR member may still need. It is kept only in
+// memory; if an entry is missing, the leader sends the batch's bytes instead.
 type referenceTable []bundledBatch
 
 type bundledBatch struct {
@@ -52,8 +52,8 @@ func (t referenceTable) indexFrom(offset cluster.Offset) int {
 	return sort.Search(len(t), func(i int) bool { return t[i].base >= offset })
 }
 
-// find returns the consecutive references that answer a follower's read. Without any, the
-// follower gets bytes, up to the next batch that has a reference or else up to end.
+// find returns the consecutive bundle references for a follower's read. If there are none, the follower is sent batch bytes
+// up to next: the next batch that has a reference, or else end.
 func (t referenceTable) find(req *ReadRequest, end cluster.Offset) (refs []Reference, next cluster.Offset) {
 	next, room := req.Offset, req.MaxBytes
 	for _, b := range t[t.indexFrom(req.Offset):] {
@@ -76,8 +76,8 @@ func (t referenceTable) find(req *ReadRequest, end cluster.Offset) (refs []Refer
 	return nil, end
 }
 
-// readReferences answers a follower that takes references. The end of the log is read
-// together with the table, so no batch is sent before its reference is noted.
+// readReferences answers a follower that accepts bundle references instead of batch bytes. It reads the log end offset
+// together with the reference table, so no batch is sent before its reference is recorded.
 func (p *Partition) readReferences(req ReadRequest) (ReadResult, error) {
 	p.mu.Lock()
 	p.mu.references.trim(p.HighWatermark())

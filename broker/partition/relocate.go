@@ -20,7 +20,7 @@ type swappableLog struct {
 	moving disk.RWMutex
 }
 
-// currentLog forwards to the log in use the calls that need no lock.
+// currentLog points to the log in use, and forwards the calls that do not need the swappableLog.moving lock.
 type currentLog struct {
 	log atomic.Pointer[locallog.Log]
 	// changes counts truncations and resets, which invalidate a copy in progress.

@@ -32,9 +32,8 @@ type AppendRequest struct {
 	CurrentLeaderEpoch cluster.LeaderEpoch // NoLeaderEpoch: not checked
 	RequiredAcks       int16               // 0, 1 or -1 (all)
 	Origin             Origin
-	// FlushLater leaves the sync that the append may need to the caller's
-	// FlushAppended. Append returns no PendingAck then: the caller sees by the high
-	// watermark what became of it.
+	// FlushLater defers any sync until the caller calls FlushAppended. Append then returns no PendingAck; the caller watches
+	// the high watermark to learn whether the append was committed.
 	FlushLater bool
 	// TxnVersion is Marker.TxnVersion, if Records is a marker.
 	TxnVersion int16
@@ -87,10 +86,10 @@ type ReadRequest struct {
 	ReplicaLogStart cluster.Offset
 	// AnyReplica lets a follower serve a consumer, up to its own high watermark.
 	AnyReplica bool
-	// PastEnd makes a follower answer a consumer's offset past its log with ErrPastEnd and its
-	// offsets, and not with ErrNotLeader. The caller must then ask the leader.
+	// PastEnd makes a follower return ErrPastEnd and its own offsets, instead of ErrNotLeader, when a consumer reads past
+	// its log end. The caller must then ask the leader.
 	PastEnd bool
-	// TakesReferences says that a follower can read bundles.
+	// TakesReferences is true if the follower can read batches from bundles in the object store, given only their location.
 	TakesReferences bool
 
 	below *cluster.Offset // bounds the read, if set
@@ -111,8 +110,7 @@ type ReadResult struct {
 	Tier             Tier                       // where the bytes were read from, for metrics
 	// Remote says that only the remote tier has the offset. Nothing was read; call ReadRemote.
 	Remote bool
-	// Diverging is set where LastFetchedEpoch does not fit this log: nothing
-	// was read, the follower truncates.
+	// Diverging is set if LastFetchedEpoch does not match this log. Nothing was read, and the follower must truncate.
 	Diverging *Divergence
 	// TombstonesBelow tells a follower that tombstones below this offset may be missing
 	// from the leader's log. It is 0 if that cannot concern the follower.
@@ -136,7 +134,7 @@ type Divergence struct {
 	EndOffset   cluster.Offset // exclusive
 }
 
-// Release gives back every region.
+// Release releases the result's file regions.
 func (r *ReadResult) Release() {
 	for _, region := range r.Regions {
 		region.Release()
@@ -183,7 +181,7 @@ type Waiter struct {
 	roles    bool
 }
 
-// NewRoleWaiter returns a waiter that neither appends nor the watermarks wake.
+// NewRoleWaiter returns a waiter for role changes. Appends and watermark changes do not wake it.
 func NewRoleWaiter() *Waiter { return &Waiter{C: make(chan struct{}, 1), roles: true} }
 
 // NewFollowerWaiter returns a waiter for a follower's fetch. It is woken by appends
@@ -202,12 +200,12 @@ type Leadership struct {
 	ISR            []cluster.BrokerID
 	ELR            []cluster.BrokerID // outside the ISR, but still electable
 	Adding         []cluster.BrokerID // the replicas that a reassignment is adding
-	// MinISR is the minimum by which the controller keeps ELR; 0: the topic's setting applies.
+	// MinISR is the minimum ISR size that the controller uses to maintain the ELR. If 0, the topic's setting applies.
 	MinISR int
-	// Bucket says that the topic had write.path=bucket when this state was made. Its leader
-	// epoch then also rises under the same leader (B8).
+	// Bucket is true if the topic had write.path=bucket at the time. The leader epoch of such a topic can increase without a
+	// change of leader (B8).
 	Bucket bool
-	// SameLeaderEpochs says that Leader also led in at least so many epochs just before this one.
+	// SameLeaderEpochs is a lower bound on how many immediately preceding leader epochs had the same Leader.
 	SameLeaderEpochs cluster.LeaderEpoch
 }
 

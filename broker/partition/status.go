@@ -9,7 +9,7 @@ import (
 	"strandline/internal/planted"
 )
 
-// Leading returns the leader epoch, and whether this replica leads under it.
+// Leading returns the current leader epoch and whether this replica is the leader.
 func (p *Partition) Leading() (cluster.LeaderEpoch, bool) {
 	r := p.role.Load()
 	return r.LeaderEpoch, r.leading && p.checkOnline() == nil
@@ -18,8 +18,8 @@ func (p *Partition) Leading() (cluster.LeaderEpoch, bool) {
 // LocalBytes is the size of the local segments together.
 func (p *Partition) LocalBytes() int64 { return p.log.Bytes() }
 
-// CopyBytes is about what a new replica copies from this one. It leaves out the segments
-// that are in the tier, because an empty replica starts after them (see PrefersTier).
+// CopyBytes estimates how many bytes a new replica must fetch from this one. It excludes uploaded segments, because an empty
+// replica starts after them (see PrefersTier).
 func (p *Partition) CopyBytes() (bytes int64) {
 	if !p.continuesTier() {
 		return p.log.Bytes()

@@ -37,14 +37,14 @@ func (p *Partition) RestartFromTier(ctx context.Context, epoch cluster.LeaderEpo
 	})
 }
 
-// continuesTier reports whether the log is the tail of a tier with records. Its leader may
-// then lack the head, so copying the log again would not bring back a missed tombstone.
+// continuesTier reports whether the local log continues records that are in the remote tier. The leader may then lack the
+// older records too, so copying its log again would not recover a missed tombstone.
 func (p *Partition) continuesTier() bool {
 	return p.settings.Load().Tiered && p.remoteEnd() > p.catalogStart()
 }
 
-// trimBound returns the offset below which local segments may go (P4): their records
-// are deleted, or the tier is on and this broker can read the same ones from it.
+// trimBound returns the offset below which local segments may be removed (P4): their records are either deleted, or tiering
+// is enabled and this broker can read them from the remote tier.
 func (p *Partition) trimBound() cluster.Offset {
 	start := p.log.StartOffset()
 	if p.cfg.Remote == nil || !p.settings.Load().Tiered || p.mayImport() || p.contradictsTier(RemoteState{}) {
@@ -58,8 +58,8 @@ func (p *Partition) trimBound() cluster.Offset {
 	return max(start, bound)
 }
 
-// reachableEnd returns how far this broker can read the tier. It also starts a check of
-// new objects, for the next trim.
+// reachableEnd returns the offset up to which this broker is known to be able to read the remote tier. It also starts
+// checking newly uploaded objects, for the next trim.
 func (p *Partition) reachableEnd() cluster.Offset {
 	if p.cfg.Remote == nil {
 		return 0

@@ -12,10 +12,9 @@ import (
 	"strandline/internal/cluster"
 )
 
-// remoteState reads what the log needs to continue at RemoteEndOffset, where it
-// ends before it, contradicts the tier or lacks markers. Otherwise it does not ask the store.
-// RemoteEndOffset is exact at an election (I9), because only a leader of this epoch
-// may move it further.
+// remoteState reads the leader epochs and producer state at RemoteEndOffset from the object store, but only if the log ends
+// below that offset, diverges from the tier or lacks transaction markers. RemoteEndOffset is exact at an election (I9),
+// because only the leader of this epoch may advance it.
 func (p *Partition) remoteState(ctx context.Context) (RemoteState, error) {
 	end := p.remoteEnd()
 	if !p.needsTier() {
@@ -31,14 +30,14 @@ func (p *Partition) remoteState(ctx context.Context) (RemoteState, error) {
 	return state, nil
 }
 
-// needsTier reports whether remoteState would ask the store.
+// needsTier reports whether a new leader must read its state from the object store (see remoteState).
 func (p *Partition) needsTier() bool {
 	end := p.remoteEnd()
 	return end > p.catalogStart() && (end > p.log.EndOffset() || p.contradictsTier(RemoteState{}) || p.lacksMarkersAt(end))
 }
 
-// lacksMarkersAt reports whether the log ends with the tier, inside a transaction. A
-// follower is in that state if it started again there, and copied nothing before its election.
+// lacksMarkersAt reports whether the log ends at remoteEnd with a transaction still open. That happens if a follower
+// restarted its log there and was elected before it fetched anything.
 func (p *Partition) lacksMarkersAt(remoteEnd cluster.Offset) bool {
 	if remoteEnd != p.log.EndOffset() {
 		return false
@@ -88,8 +87,8 @@ func (p *Partition) alignWithTierAndLog(state RemoteState, level slog.Level) err
 	if err := p.restartIfBelowLogStart(p.catalogStart()); err != nil {
 		return err
 	}
-	// Uploaded records are committed. But this log may lack a marker that their objects
-	// know, so its own transactions go on bounding the last stable offset.
+	// Uploaded records are committed. But this log may lack a transaction marker that the uploader had, so its open
+	// transactions still limit the last stable offset.
 	uploaded := max(p.log.StartOffset(), min(p.remoteEnd(), p.log.EndOffset()))
 	p.raiseWatermarks(min(uploaded, p.log.LocalStartOffset()))
 	p.mu.Lock()
@@ -99,9 +98,9 @@ func (p *Partition) alignWithTierAndLog(state RemoteState, level slog.Level) err
 	return nil
 }
 
-// restoreMarkers ends the transactions that are open where a new leader's log starts again
-// after the tier; writeMu is held. They were decided before the upload (I6), so no
-// coordinator will repeat their lost markers. The last object knows their outcomes.
+// restoreMarkers writes the missing markers of the transactions that are open where a new leader restarts its log at
+// RemoteEndOffset; writeMu is held. They ended before the upload (I6), so no coordinator will send their markers again. The
+// last remote object records their outcomes.
 func (p *Partition) restoreMarkers(state RemoteState, epoch cluster.LeaderEpoch) error {
 	if state.End != p.log.EndOffset() {
 		return nil

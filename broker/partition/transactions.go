@@ -48,9 +48,9 @@ func (p *Partition) AppendMarker(m Marker) (*PendingAck, error) {
 	return ack, err
 }
 
-// BeginVerification comes before the append of a transactional batch (P12). If the guard
-// is Needed, the caller asks the transaction's coordinator, and then appends with the
-// guard. That append fails with ErrUnverified if a marker or an election came in between.
+// BeginVerification must be called before appending a transactional batch (P12). If the guard's Needed is true, the caller
+// confirms the transaction with its coordinator and then appends with the guard. That append fails with ErrUnverified if a
+// marker was written or a leader was elected in between.
 func (p *Partition) BeginVerification(w producerstate.TxnWrite) (producerstate.VerificationGuard, error) {
 	p.writeMu.Lock()
 	defer p.writeMu.Unlock()
@@ -120,7 +120,7 @@ func (p *Partition) OpenTxns() (count int, oldest producerstate.OpenTxn) {
 	return p.mu.txns.Open, p.mu.txns.Oldest
 }
 
-// leadingMarkers returns the control batches with which whole batches begin.
+// leadingMarkers returns the prefix of batches that consists only of control batches.
 func leadingMarkers(batches []byte) []byte {
 	for rest := batches; ; {
 		b, more, err := recordbatch.First(rest)
@@ -131,8 +131,8 @@ func leadingMarkers(batches []byte) []byte {
 	}
 }
 
-// copyPauseMin is the shortest pause that interrupts the copy of a compacted log. Through
-// shorter ones the leader holds its compaction back (BeingCopied).
+// copyPauseMin is how long a follower must stop fetching before its copy of a compacted log counts as interrupted. During
+// shorter pauses the leader postpones compaction (see BeingCopied).
 const copyPauseMin = 10 * time.Second
 
 // copyStep records when, and under which epoch, a follower last fetched from the compacted

@@ -53,7 +53,8 @@ func (p *Partition) TrimWithinSegment(ctx context.Context, below cluster.Offset,
 	return freed, nil
 }
 
-// mapTrimError treats an offset that has left the log as a sign of a concurrent trim or truncation.
+// mapTrimError maps an error of TrimWithinSegment. An offset that is no longer in the log means a concurrent trim or
+// truncation.
 func (p *Partition) mapTrimError(err error) error {
 	if err = p.handleLogError(err); errors.Is(err, ErrOffsetOutOfRange) {
 		return locallog.ErrSourceChanged

@@ -15,8 +15,8 @@ type Checkpoints struct{ LogStart, RecoveryPoint, HighWatermark cluster.Offset }
 // noOffsetCap is a checkpoint cap that lowers nothing.
 const noOffsetCap = cluster.Offset(math.MaxInt64)
 
-// Checkpoints returns the offsets that are safe to persist, during a truncation too.
-// The caller must read and record them under a lock that Config.Lower also takes.
+// Checkpoints returns the offsets that are safe to persist, even during a truncation. The caller must read and record them
+// under a lock that Config.Lower also takes.
 func (p *Partition) Checkpoints() Checkpoints {
 	ceiling := p.checkpointCap.Load()
 	c := Checkpoints{p.log.StartOffset(), p.log.FlushedOffset(), p.HighWatermark()}
@@ -160,8 +160,8 @@ func (p *Partition) emptyAt(start cluster.Offset) error {
 	})
 }
 
-// runTruncation runs a change that shortens the log; structure and writeMu are held. It lowers
-// the checkpoints first (P11), and keeps out reads, syncs, compaction and moves.
+// runTruncation calls change to shorten the log; structure and writeMu are held. It first lowers the checkpoints (P11), and
+// blocks reads, syncs, compaction and directory moves meanwhile.
 func (p *Partition) runTruncation(ceiling Checkpoints, change func(*locallog.Log) error) error {
 	p.checkpointCap.Store(&ceiling)
 	defer func() {

@@ -67,8 +67,8 @@ func (p *Partition) advanceWatermarksLocked(r *role) {
 	p.cfg.OnChange()
 }
 
-// raiseWatermarks moves the high watermark and the last stable offset up to an offset that
-// is known to be decided.
+// raiseWatermarks raises the high watermark and the last stable offset to an offset below which all records are committed
+// and all transactions have ended.
 func (p *Partition) raiseWatermarks(to cluster.Offset) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -34,8 +34,8 @@ type Ack struct {
 	Type AckType
 }
 
-// AppendAcks appends one range of a request to the ranges before it. last is inclusive, and
-// types has one type for all offsets or one for each. It fails with ErrMalformed.
+// AppendAcks validates one acknowledged range of a request and appends it to acks. last is inclusive. types holds either one
+// type for the whole range or one per offset. It fails with ErrMalformed.
 func AppendAcks(acks []Ack, first, last int64, types []int8, mayRenew bool) ([]Ack, error) {
 	if first < 0 || last < first || last == math.MaxInt64 || len(types) != 1 && int64(len(types)) != last-first+1 ||
 		len(acks) > 0 && cluster.Offset(first) < acks[len(acks)-1].End {

@@ -130,8 +130,8 @@ func (t *acquisition) acquireRange(first, end cluster.Offset, count int16) bool 
 	return to == end
 }
 
-// deliverySizeMax returns the most records that a delivery with this run may have. The size halves with each attempt from half
-// the delivery limit on, so a record that crashes consumers has its last attempt alone.
+// deliverySizeMax returns the maximum number of records in a delivery that includes r. Once half of the allowed attempts are
+// used, the size halves with each attempt, so a record that crashes consumers is delivered alone on its last attempt.
 func (q *Queue) deliverySizeMax(r *offsetRun) int64 {
 	switch limit := q.Settings.DeliveryLimit; {
 	case r.deliveries < 2 || limit <= 2:

@@ -97,7 +97,7 @@ func New(stored group.Queue, settings group.ShareSettings) *Queue {
 	return q
 }
 
-// NewTrimmed returns a stored queue as a leader would load it, for display.
+// NewTrimmed builds a queue from its stored form and trims it to logStart, as a leader would. It is used for display.
 func NewTrimmed(stored group.Queue, logStart cluster.Offset) *Queue {
 	q := New(stored, group.ShareSettings{})
 	q.Trim(logStart)
@@ -217,8 +217,7 @@ func (q *Queue) stopRetrying(r *offsetRun, cause group.RunState) {
 	}
 }
 
-// Trim finishes the offsets below the log start. Locked records keep their locks, and
-// pending dead letters are still written.
+// Trim marks the offsets below logStart as done. Locked records keep their locks, and pending dead letters are still written.
 func (q *Queue) Trim(logStart cluster.Offset) {
 	if logStart > q.start {
 		q.Counts.Expired += q.skipRange(q.start, logStart)
@@ -226,7 +225,7 @@ func (q *Queue) Trim(logStart cluster.Offset) {
 	}
 }
 
-// skipRange marks the available offsets of a range as done, and returns their number.
+// skipRange marks the available offsets in [first, end) as done, and returns how many there were.
 func (q *Queue) skipRange(first, end cluster.Offset) (skipped int64) {
 	for r := range q.runsBetween(first, end) {
 		if r.isAvailable() {
@@ -279,8 +278,8 @@ func (q *Queue) FinishDeadLetters(first, end cluster.Offset, written bool) {
 	}
 }
 
-// FinishPending finishes the offsets in a range that wait for the dead-letter topic, and
-// returns their number. It leaves Counts alone, so it suits offsets without a record.
+// FinishPending marks as done the offsets in [first, end) that await the dead-letter topic, and returns how many there were. It
+// does not update Counts, so use it for offsets that hold no record.
 func (q *Queue) FinishPending(first, end cluster.Offset) (finished int64) {
 	for r := range q.runsBetween(first, min(end, q.end())) {
 		if r.awaitsDeadLetter() {
@@ -371,8 +370,8 @@ func (q *Queue) splitRunAt(o cluster.Offset) int {
 	return i + 1
 }
 
-// runsBetween yields runs that cover exactly the range, less offsets below the start offset. It
-// splits runs, so call mergeRuns afterwards.
+// runsBetween yields runs that cover exactly [first, end), excluding offsets below the queue's start. It splits runs at the
+// bounds, so the caller must call mergeRuns afterwards.
 func (q *Queue) runsBetween(first, end cluster.Offset) iter.Seq[*offsetRun] {
 	return func(yield func(*offsetRun) bool) {
 		if first >= end {

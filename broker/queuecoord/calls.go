@@ -41,7 +41,7 @@ const (
 	kindSave
 	// The call from the partition's leader to the leader of the dead-letter partition.
 	kindAppend
-	// The call from the group's coordinator to the partition's leader. It is a kindCheck that loads no idle queue.
+	// Sent by the group coordinator to the partition leader. It acts like kindCheck, but does not load an idle queue.
 	kindRefresh
 )
 
@@ -278,7 +278,7 @@ func (q *Queues) serve(from *caller, c call, answer func(reply)) {
 	}
 }
 
-// serveBlocking serves the calls that wait for a log.
+// serveBlocking serves the calls that block on a log: queue loads, queue saves and dead-letter appends.
 func (q *Queues) serveBlocking(ctx context.Context, c call) reply {
 	switch c.kind {
 	case kindLoad:

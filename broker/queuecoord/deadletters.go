@@ -35,7 +35,7 @@ const (
 	deadLetterBackoffMax = 5 * time.Second
 )
 
-// errBatchRefused says that a topic refuses the content of a batch, so a repetition cannot help.
+// errBatchRefused means that the dead-letter topic rejected a batch's content, so retrying the same batch cannot help.
 var errBatchRefused = errors.New("the topic refuses the dead letters")
 
 // startDeadLetterWriter starts to write dead letters if some are due, with o.mu held.

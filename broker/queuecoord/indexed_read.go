@@ -42,8 +42,8 @@ func readRequest(from cluster.Offset, maxBytes int, committed bool) partition.Re
 	}
 }
 
-// newIndexedRead reads the headers of a result's batches, until it has found enough records.
-// It takes the result's regions, also if it fails.
+// newIndexedRead indexes the batch headers of a read until they cover enough records. It takes ownership of the read's file
+// regions, even on error.
 func newIndexedRead(req partition.ReadRequest, read partition.ReadResult, enough int64) (*indexedRead, error) {
 	p := &indexedRead{OffsetRange: queue.OffsetRange{First: req.Offset, End: req.Offset}, read: read, readCommitted: req.ReadCommitted}
 	var buffer [headerReadBytes]byte

@@ -33,7 +33,7 @@ type leaderQueue struct {
 	header group.Queue
 	// matchesLogSince is the first leader epoch in which state is known to match the log.
 	matchesLogSince cluster.LeaderEpoch
-	// loaded is false while a load is due. Calls then wait in parked.
+	// loaded is false until the queue is loaded or reloaded from the coordinator. Meanwhile, calls wait in parked.
 	loaded bool
 	parked []func()
 	// savedVersion is the version of state that is committed.
@@ -205,7 +205,7 @@ func (o *leaderQueue) unwatch(match func(watcherKey) bool) {
 	chans.Signal(o.work)
 }
 
-// dropCaller ends the watches and the locks of a caller.
+// dropCaller cancels a caller's watches and releases the records that its sessions have locked.
 func (o *leaderQueue) dropCaller(from *caller) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

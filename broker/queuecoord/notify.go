@@ -18,8 +18,8 @@ const (
 	scanIntervalMin = time.Second
 )
 
-// Refresh returns once the leaders of some queues have applied their reset or deletion. A
-// leader that does not answer in time does so at its next save, or within checkInterval.
+// Refresh waits until the partition leaders have applied the reset or deletion of the given queues. A leader that does not
+// answer in time applies it at its next save, or within checkInterval.
 func (q *Queues) Refresh(ctx context.Context, queues []group.StoredQueue) {
 	ctx, cancel := context.WithTimeout(ctx, 2*overdueAfter)
 	defer cancel()

@@ -162,7 +162,7 @@ func (q *Queues) applyImage(img *image.Image, d *image.Delta) {
 	}
 }
 
-// image returns the image, and a channel that is closed when it is outdated.
+// image returns the current metadata image, and a channel that is closed when that image becomes outdated.
 func (q *Queues) image() (*image.Image, <-chan struct{}) {
 	changed := *q.changed.Load()
 	return q.cfg.Watch.Image(), changed

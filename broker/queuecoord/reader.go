@@ -119,8 +119,8 @@ func (t *partitionReader) update(change func()) {
 	}
 }
 
-// eligibleFetches yields the first waiting fetch, and each with a lower MinBytes than all before
-// it, which would otherwise starve. The caller holds t.mu.
+// eligibleFetches yields the waiting fetches that may read: the oldest, and any whose MinBytes is lower than that of all older
+// fetches, since it could otherwise starve. The caller holds t.mu.
 func (t *partitionReader) eligibleFetches(yield func(*Fetch) bool) {
 	least := math.MaxInt
 	for _, f := range t.waitingFetches {
@@ -193,7 +193,7 @@ func (t *partitionReader) setRemoteRead(p *indexedRead) {
 	}
 }
 
-// availableBytes returns the bytes that a fetch could get, up to about most.
+// availableBytes returns how many bytes a fetch could read. It stops counting at about the given limit.
 func (t *partitionReader) availableBytes(most int) int {
 	t.mu.Lock()
 	ready, req := t.ready(), readRequest(t.next, most, t.readCommitted)
@@ -254,8 +254,8 @@ func (t *partitionReader) acquire(ctx context.Context, f *Fetch, want FetchLimit
 	return Records{}, nil
 }
 
-// keepOrRelease keeps a remote read that has undelivered records, so the store is read once and in
-// order. It releases any other.
+// keepOrRelease caches p if it is a remote read with undelivered records, and releases it otherwise. Caching lets the object
+// store be read once and sequentially.
 func (t *partitionReader) keepOrRelease(p *indexedRead) {
 	kept := false
 	t.update(func() {

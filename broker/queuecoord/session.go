@@ -41,7 +41,7 @@ type Session struct {
 	detach    func() bool
 	closed    bool
 	charge    sessionCharge
-	// incompleteAt is the cluster's number of partitions when Update left out an unknown one, or nil.
+	// incompleteAt is nil unless Update dropped an unknown partition. It then holds the cluster's partition count at that time.
 	incompleteAt *int
 	// order lists the keys of slots in fetch order. A partition that returned records moves to the end.
 	order []cluster.TopicPartition
@@ -88,7 +88,7 @@ func (s *Session) open(conn context.Context) error {
 	return s.updateCharge(conn.Done())
 }
 
-// updateCharge charges a connection for the session, with s.mu held. It closes a session that exceeds a limit.
+// updateCharge counts the session against conn's limits, and closes the session if it exceeds one. The caller holds s.mu.
 func (s *Session) updateCharge(conn connectionID) error {
 	next := sessionCharge{conn, sessionUsage{1, len(s.key.group) + sessionEntryBytes*(1+max(len(s.slots), len(s.used)))}}
 	if next == s.charge {

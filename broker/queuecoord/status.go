@@ -23,8 +23,8 @@ type Status struct {
 	Stuck, Unsaved string
 }
 
-// Snapshot describes the loaded queues of a group, or of all groups for "". It does no I/O.
-// A queue without sessions, locks and dead letters is only on its coordinator.
+// Snapshot describes the loaded queues of a group, or of all groups if groupID is "". It does no I/O. Queues with no sessions,
+// locks or pending dead letters are not in memory, and so are left out.
 func (q *Queues) Snapshot(groupID string) (all []Status) {
 	q.mu.Lock()
 	owners := slices.Collect(maps.Values(q.leaderQueues))

@@ -78,8 +78,8 @@ func (o *leaderQueue) suspendDeliveries(err error) {
 	o.afterChange()
 }
 
-// syncWithCoordinator runs the load, save or check that is due, and reports whether there was one. Each
-// kind of call confirms the state epoch for the checks that came before it (V4).
+// syncWithCoordinator sends the load, save or state epoch check that is due, and reports whether there was one. Any of the
+// three confirms the state epoch for the checks that were already waiting (V4).
 func (o *leaderQueue) syncWithCoordinator() (busy bool, err error) {
 	o.mu.Lock()
 	checks, stateEpoch, epoch := len(o.checks), o.header.StateEpoch, o.header.LeaderEpoch
@@ -154,8 +154,8 @@ func deadLetterRuns(stored group.Queue) []group.Run {
 	return slices.DeleteFunc(slices.Clone(stored.Runs), func(r group.Run) bool { return r.State != group.RunRejected && r.State != group.RunExhausted })
 }
 
-// load fences earlier leaders and reads the stored queue. If no other leader or reset has
-// changed it since the last load, the queue in memory is newer and keeps its locks.
+// load fences earlier leaders and reads the stored queue. If no other leader or reset has changed it since the last load, the
+// newer in-memory state is kept, including its record locks.
 func (o *leaderQueue) load() error {
 	leader, epoch := leaderOf(o.q.cfg.Watch.Image(), partitionOf(o.key))
 	if leader != o.q.cfg.Self {

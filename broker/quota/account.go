@@ -10,9 +10,9 @@ import (
 
 // account tracks the usage of one quota, measured in two ways.
 //
-// The samples give Kafka's rate: their sum over their window. Samples expire, so they
-// forget a request that costs more than a window's quota. The level does not: it rises
-// with each use and drains at the quota. It is Kafka's token bucket, counted upwards.
+// samples give the rate as Kafka computes it: their sum divided by their window. Samples expire, so they undercount a request
+// that costs more than a whole window's quota. level covers that case: it is a token bucket that rises with each use and drains
+// at the quota rate.
 type account struct {
 	window    config.QuotaWindow
 	perSecond float64
@@ -78,7 +78,7 @@ func (a *account) headroom() float64 {
 // debt is how far the token bucket's level exceeds one window's quota; negative if it is below.
 func (a *account) debt() float64 { return a.level - a.windowSeconds()*a.perSecond }
 
-// timeToRepay is how long the quota takes to pay for an excess, in whole milliseconds.
+// timeToRepay returns how long it takes to work off excess usage at the quota rate, in whole milliseconds.
 func (a *account) timeToRepay(excess float64) time.Duration {
 	if excess <= 0 {
 		return 0
@@ -92,7 +92,7 @@ func (a *account) delay(k kind, further float64) time.Duration {
 	case connections:
 		return min(a.timeToRepay(further-a.headroom()), a.window.Sample)
 	case requestTime:
-		// Kafka's delay of at most one sample cannot pay for a costly request.
+		// Kafka caps this delay at one sample period. That is too short for a costly request, so also wait out the debt.
 		return max(min(a.timeToRepay(further-a.headroom()), a.window.Sample), a.timeToRepay(further+min(a.debt(), a.level-requestTimeGrace)))
 	case mutations:
 		return a.timeToRepay(further + a.debt())
@@ -109,7 +109,7 @@ func (a *account) initialDelay(k kind) time.Duration {
 	return a.timeToRepay(a.debt())
 }
 
-// unused reports whether the account equals a new one.
+// unused reports whether the account has no remaining usage, so that it can be discarded.
 func (a *account) unused(k kind) bool {
 	return len(a.samples) == 0 && (a.level == 0 || k == connections)
 }

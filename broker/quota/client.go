@@ -35,8 +35,8 @@ type Client struct {
 	began time.Time
 	bytes int
 	span  CPUSpan // measures the connection's reader from Begin to End
-	// slow: the last request took longer than its estimated work. A produce request is then
-	// measured even without a quota, so that Usage shows a client that needs one.
+	// slow: is true if the last request took longer than its estimated processing time. The CPU time of a produce request is
+	// then measured even without a quota, so that Usage reveals expensive clients.
 	slow bool
 
 	metered        atomic.Bool  // a request_percentage applies
@@ -132,7 +132,8 @@ func (c *Client) Begin(r Request) error {
 	return nil
 }
 
-// ChargeWork charges the work so far, before the response reports the delay. Further calls do nothing.
+// ChargeWork charges the request's processing time so far, so that the response can report the throttle time. Further calls for
+// the same request do nothing.
 func (c *Client) ChargeWork() {
 	if c == nil || c.began.IsZero() {
 		return
@@ -314,8 +315,8 @@ func (c *Client) joinAccountLocked(k kind, now time.Time) (wait time.Duration) {
 	return wait
 }
 
-// joinOrRefuseLocked is joinAccountLocked for an account with unbounded debt. If the debt outlasts
-// initialDelayMax, the request fails uncharged, so that its retries do not deepen the debt.
+// joinOrRefuseLocked is like joinAccountLocked, for a quota that can be exceeded by any amount. If the wait would exceed
+// initialDelayMax, the request fails without being charged, so that its retries do not add to the excess.
 func (c *Client) joinOrRefuseLocked(k kind, now time.Time) (time.Time, error) {
 	if c.joinAccountLocked(k, now) <= initialDelayMax {
 		return now, nil
@@ -329,7 +330,7 @@ func (c *Client) joinOrRefuseLocked(k kind, now time.Time) (time.Time, error) {
 	return now, err
 }
 
-// awaitLocked waits, without the lock, until all times have passed. It returns the time.
+// awaitLocked releases the lock and waits until every deadline in times has passed. It returns the current time.
 func (c *Client) awaitLocked(now time.Time, times *[connections]time.Time) (time.Time, error) {
 	for {
 		c.refreshLocked(now)

@@ -18,20 +18,19 @@ type ReplicaThrottle struct {
 
 	limiter *ratelimit.Limiter
 	turn    *ratelimit.Turn // from Admit until Charge or Release
-	// mark is the leader's high watermark at the last charge, or 0. credit counts the
-	// offsets by which it has risen, less those that were then copied without a charge.
+	// mark is the leader's high watermark at the last Charge, or 0. credit is how many offsets may be copied without a charge:
+	// the growth of the high watermark, minus the offsets already copied that way.
 	mark, credit cluster.Offset
 }
 
-// Wait is what a copy that was not admitted waits for. Equal values end together.
+// Wait lets a throttled replica copy sleep until it should call Admit again. Equal Waits end at the same time.
 type Wait struct {
 	side           *direction
 	begun, changed <-chan struct{}
 }
 
-// Admit returns how many bytes may be copied now, up to most. At least one batch may
-// then be copied, whatever its size. With 0, the copy keeps its place in the queue and
-// asks again after the wait.
+// Admit returns how many bytes may be copied now, up to most. A positive result always permits one batch, whatever its size. If
+// the result is 0, the caller keeps its place in the queue, and should call Admit again after the returned Wait.
 func (c *ReplicaThrottle) Admit(most int) (int, Wait) {
 	most = max(most, 1)
 	if c.set == nil {
@@ -54,7 +53,7 @@ func (c *ReplicaThrottle) Admit(most int) (int, Wait) {
 	return int(min(int64(most), limiter.Slice())), Wait{}
 }
 
-// Await repeats Admit until it admits the copy. If ctx ends first, it releases the copy.
+// Await blocks until Admit allows some bytes, and returns that number. If ctx ends first, it calls Release.
 func (c *ReplicaThrottle) Await(ctx context.Context, most int) (int, error) {
 	for {
 		bytes, wait := c.Admit(most)
@@ -68,7 +67,7 @@ func (c *ReplicaThrottle) Await(ctx context.Context, most int) (int, error) {
 	}
 }
 
-// Sleep returns when the copy should ask again.
+// Sleep blocks until the caller should call Admit again, or ctx ends.
 func (w Wait) Sleep(ctx context.Context) error {
 	began := time.Now()
 	select {
@@ -83,8 +82,8 @@ func (w Wait) Sleep(ctx context.Context) error {
 // Throttled reports whether the copy has been admitted under a limit, or waits for one.
 func (c *ReplicaThrottle) Throttled() bool { return c.turn != nil }
 
-// Charge ends an admission in which so many bytes and offsets were copied. mark is the
-// leader's high watermark.
+// Charge records the bytes and the number of offsets copied since Admit, and ends that permission. mark is the leader's high
+// watermark.
 func (c *ReplicaThrottle) Charge(bytes int, offsets, mark cluster.Offset) {
 	if c.turn == nil {
 		return
@@ -103,7 +102,7 @@ func (c *ReplicaThrottle) Charge(bytes int, offsets, mark cluster.Offset) {
 	c.turn = nil
 }
 
-// Release gives up the admission, or the place in the queue.
+// Release gives up the permission granted by Admit, or the place in the rate limiter's queue, without a charge.
 func (c *ReplicaThrottle) Release() {
 	if c.turn != nil {
 		c.turn.ChargeActual(0)

@@ -47,7 +47,7 @@ type direction struct {
 	moves map[int64]*ratelimit.Limiter // the limiters of reassignments, by rate
 }
 
-// New returns a set without the broker's rates. Observe reads them.
+// New returns a Set. The broker's throttle rates take effect once Observe has read them from the metadata.
 func New(cfg Config) *Set {
 	counters := func(name, help string) *prometheus.CounterVec {
 		c := prometheus.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, []string{"side"})
@@ -68,8 +68,8 @@ func New(cfg Config) *Set {
 	}
 }
 
-// Observe is a subscriber to the image. Changes of partitions alone are frequent, and
-// move no waiting copy to another limit.
+// Observe updates the throttles after a metadata change. It skips changes that affect only partitions, which are frequent and
+// do not change the limit of a waiting copy.
 func (s *Set) Observe(img *image.Image, d *image.Delta) {
 	if len(d.Topics) == 0 || len(d.Configs) > 0 || d.Meta || slices.ContainsFunc(d.Topics, func(t image.TopicChange) bool { return t.Configs }) {
 		s.apply(img)

@@ -54,7 +54,7 @@ func (m *Manager) runApplier() {
 	}
 }
 
-// apply brings the hosted replicas in line with the image.
+// apply opens, updates and removes hosted replicas to match the metadata image.
 func (m *Manager) apply(w changeBatch) {
 	m.applying.Lock()
 	defer m.applying.Unlock()
@@ -164,7 +164,7 @@ func (m *Manager) planChanges(img *image.Image, w changeBatch) replicaChanges {
 	return t
 }
 
-// hostReplicas opens, makes and promotes replicas, several at once.
+// hostReplicas opens or creates the given replicas and applies their roles, in parallel.
 func (m *Manager) hostReplicas(img *image.Image, all []assignedReplica) {
 	clear(m.retry)
 	undecided := m.awaitingRegistration()
@@ -230,7 +230,8 @@ func parallel(n, atOnce int, fn func(int)) {
 	wg.Wait()
 }
 
-// hostReplica brings one replica in line with the image. Its errors are retriable.
+// hostReplica opens or creates one replica and applies its settings and role from the metadata image. Its errors are
+// retriable.
 func (m *Manager) hostReplica(img *image.Image, w assignedReplica) error {
 	r := m.hosted.lookup(w.tp)
 	if r == nil {
@@ -268,11 +269,11 @@ func (m *Manager) hostReplica(img *image.Image, w assignedReplica) error {
 	if *w.settings != r.p.Settings() {
 		r.p.SetConfig(*w.settings)
 	}
-	m.hosted.changes.Touch(w.tp) // a hold may have begun or ended
+	m.hosted.changes.Touch(w.tp) // writes may have been withheld or allowed again
 	return m.takeRole(r)
 }
 
-// openOptions says where a replica's log comes from.
+// openOptions describes whether a replica's log is new, found on disk, or reopened after a failure.
 type openOptions struct {
 	made bool // the folder is new and has no checkpoint entries
 	// again marks a replica that failed in this process. Its last known offsets
@@ -291,8 +292,7 @@ var (
 	openAfterFailure   = openOptions{again: true, flushed: cluster.NoOffset, start: cluster.NoOffset, highWatermark: cluster.NoOffset, hole: cluster.NoOffset, end: cluster.NoOffset}
 )
 
-// openReplica opens a folder's log and hosts it; a log that does not open is
-// hosted as offline.
+// openReplica opens the log in a folder and registers the replica. If the log cannot be opened, the replica is offline.
 func (m *Manager) openReplica(settings config.Topic, f folder, o openOptions) *replica {
 	cfg, mark := m.logConfig(settings, f, o)
 	r := &replica{folder: f, home: &atomic.Pointer[dir]{}, logStartMu: &disk.RWMutex{}}
@@ -391,8 +391,7 @@ func openRemedy(f folder, err error) string {
 	return "repair the disk and restart; the folder is kept as it is"
 }
 
-// reportMissing says which offsets are gone between segments. Compaction leaves
-// such holes too.
+// reportMissing logs the offset ranges that are missing between segments. Compaction also leaves such gaps.
 func (m *Manager) reportMissing(settings config.Topic, f folder, log *locallog.Log) {
 	if !showsLosses(settings, log) {
 		return
@@ -411,7 +410,8 @@ func (m *Manager) reportLostHead(settings config.Topic, f folder, cfg locallog.C
 	if !f.dir.StartsCertain || cfg.LogStart == cluster.NoOffset || cfg.LogStart >= first || m.logStartInCatalog(f.TopicPartition()) {
 		return
 	}
-	// A follower that begins again lowers its recovery point first, and stores its start last.
+	// No records were lost: a follower that resets its log lowers its recovery point first and checkpoints its new start
+	// last.
 	if cfg.RecoveryPoint <= cfg.LogStart {
 		return
 	}

@@ -17,7 +17,7 @@ const (
 	backfillPauseMax = time.Minute
 )
 
-// runBackfill completes the local logs of topics whose tier is off, one at a time.
+// runBackfill copies records back from the remote tier for topics whose tiering was disabled, one replica at a time.
 func (m *Manager) runBackfill() {
 	if m.cfg.Remote == nil {
 		return

@@ -22,13 +22,12 @@ func (r *replica) failure() error {
 	return r.p.LogState().Offline
 }
 
-// filesChanged reports a replica that is offline until its changed files are opened again.
+// filesChanged reports whether the replica is offline, until it is reopened, because another process changed its files.
 func (r *replica) filesChanged() bool {
 	return r.from.changed || r.p != nil && segment.IsFileChanged(r.failure())
 }
 
-// closeFailed closes a failed replica's log and hosts the replica as offline, with all that
-// its next opening must know.
+// closeFailed closes a failed replica's log and registers the replica as offline, with the offsets needed to reopen it.
 func (m *Manager) closeFailed(r *replica) (*replica, error) {
 	if r.p == nil {
 		return r, nil
@@ -73,8 +72,8 @@ func minKnownOffset(a, b cluster.Offset) cluster.Offset {
 	return min(a, b)
 }
 
-// knownHole returns from where a log that was opened again differs from what this process
-// wrote, or NoOffset. The files alone do not show a replaced segment, or a lost one that was compacted.
+// knownHole returns the first offset at which a reopened log differs from what this process wrote, or NoOffset. The files
+// alone do not reveal a replaced segment, or a lost segment of a compacted log.
 func knownHole(o openOptions, cfg locallog.Config, log *locallog.Log) cluster.Offset {
 	if !o.changed || !cfg.Replicated {
 		return cluster.NoOffset
@@ -89,8 +88,8 @@ func knownHole(o openOptions, cfg locallog.Config, log *locallog.Log) cluster.Of
 	return min(hole, log.EndOffset())
 }
 
-// reopenChanged treats the folder of a closed replica as a start would, and opens its log.
-// The controller has the replica on record as lost. It returns nil if it must wait.
+// reopenChanged reopens a replica whose files were changed externally, checking its folder as at startup. The controller has
+// already recorded the replica as lost. It returns nil if the replica cannot be reopened yet.
 func (m *Manager) reopenChanged(r *replica, settings config.Topic, p *image.Partition) (*replica, error) {
 	from, alone := r.from, len(p.Replicas) == 1
 	if base, ok := damagedSegment(r.err); ok && !alone {
@@ -140,8 +139,8 @@ func damagedSegment(err error) (cluster.Offset, bool) {
 	return base, ok && suffix == segment.LogSuffix
 }
 
-// unreportedLoss reports a replica that was opened again with a hole, while the controller
-// could still elect it as the last leader (M10).
+// unreportedLoss reports whether the replica was reopened with records missing while the controller could still elect it as
+// the last known leader (M10).
 func (r *replica) unreportedLoss(self cluster.BrokerID, p *image.Partition) bool {
 	if r.p == nil || !r.role.incomplete.Load() || p.Dir(self) != cluster.LostDirectory {
 		return false

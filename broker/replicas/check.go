@@ -36,8 +36,8 @@ func (m *Manager) CheckFiles(tp cluster.TopicPartition) error {
 	return err
 }
 
-// checkLeader must succeed before a damaged replica removes its intact later segments. The
-// leader may have lost them too, and would notice only at their next use.
+// checkLeader asks the leader to verify its segment files. It must succeed before a damaged follower removes its intact
+// later segments, because the leader may have lost them too without noticing yet.
 func (m *Manager) checkLeader(ctx context.Context, leader cluster.BrokerID, tp cluster.TopicPartition) error {
 	if m.cfg.CheckLeader == nil {
 		return nil

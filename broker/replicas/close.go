@@ -12,16 +12,13 @@ import (
 	"strandline/internal/cluster"
 )
 
-// closeTimePerReplica is the time that a stop keeps for each replica, to close its log without a
-// sync and to write its checkpoints.
+// closeTimePerReplica is the shutdown time reserved per replica for closing its log unsynced and writing checkpoints.
 const closeTimePerReplica = 40 * time.Microsecond
 
-// Close ends the replicas in order: no image is applied any more, every log is
-// synced and closed, the checkpoints are written, and last a directory whose
-// every step went well gets its clean-shutdown file (M3) and its lock is given
-// back. Records are synced first. Shortly before ctx ends, the remaining logs close
-// without writing their indexes and producer snapshots, which the next start derives. It scans
-// every log only if records were left unsynced, or ctx was cancelled. Idempotent.
+// Close stops applying metadata, syncs and closes every log, writes the checkpoints, and unlocks the log directories. A
+// directory in which every step succeeded gets its clean-shutdown file (M3). Records are synced first. Shortly before ctx
+// ends, the remaining logs close without writing their indexes and producer snapshots, which the next start rebuilds. That
+// start scans every log only if records were left unsynced or ctx was cancelled. Close is idempotent.
 func (m *Manager) Close(ctx context.Context) error {
 	m.closeOnce.Do(func() { m.closeErr = m.close(ctx) })
 	return m.closeErr

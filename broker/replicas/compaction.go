@@ -27,10 +27,10 @@ const (
 	// indexCleanupEvery is the least time between two scans of the key index for partitions that are
 	// no longer hosted.
 	indexCleanupEvery = time.Minute
-	// compactRetryDelay is when a pass that was cut short, or had no room, is tried again.
+	// compactRetryDelay is the delay before retrying a compaction pass that was interrupted or ran out of disk space.
 	compactRetryDelay = time.Second
-	// compactPauseMin and compactPauseMax bound how long the cleaner sleeps at a time
-	// where nothing is due: log.cleaner.backoff.ms may change meanwhile.
+	// compactPauseMin and compactPauseMax bound each sleep of the idle cleaner, so that it notices changes of
+	// log.cleaner.backoff.ms.
 	compactPauseMin = time.Millisecond
 	compactPauseMax = time.Second
 )
@@ -65,7 +65,7 @@ type Compaction struct {
 		sync.Mutex
 		busy map[cluster.TopicPartition]struct{}
 		// stuck holds the partitions whose compaction failed, with their configuration at the
-		// time. A change of it allows another try.
+		// time. Compaction is retried once that configuration changes.
 		stuck map[cluster.TopicPartition]compactionFailure
 		later map[cluster.TopicPartition]time.Time // the earliest time of each partition's next pass
 		// seen holds each partition's last measured dirtiness.
@@ -107,7 +107,7 @@ type CompactionStatus struct {
 	// Threads is how many partitions may be compacted at once; 0: compaction is off.
 	Threads int32
 	Running bool
-	// Failed is why a pass failed for good, nil where none has.
+	// Failed is the error that stopped compaction of this replica, or nil.
 	Failed error
 	// Dirt is the last measurement, taken within log.cleaner.backoff.ms of a change.
 	// Seen is false before the first.
@@ -253,8 +253,8 @@ func (c *Compaction) measureDirtiness(ctx context.Context, tp cluster.TopicParti
 	return d.Next
 }
 
-// dirtiest picks the replica that needs compaction most, and marks it busy; nil
-// where none does. The one that is longest overdue goes first.
+// dirtiest picks the replica that most needs compaction and marks it busy, or returns nil if none needs it. The replica that
+// has exceeded max.compaction.lag.ms the longest comes first.
 func (c *Compaction) dirtiest(onlyOverdue bool) (*replica, cleaner.Backlog) {
 	for now := c.now(); ; {
 		var chosen cluster.TopicPartition
@@ -316,8 +316,8 @@ var errOverdue = errors.New("max.compaction.lag.ms is exceeded")
 // errUntieredUnconfirmed ends a pass that cannot reach the controller.
 var errUntieredUnconfirmed = errors.New("tombstones stay until the controller confirms that the topic is not tiered")
 
-// confirmUntiered precedes the removal of tombstones and markers. An import that the
-// controller starts later then ends above them, whichever replica uploads it.
+// confirmUntiered confirms with the controller that the topic is not tiered, before compaction removes tombstones or
+// markers. If tiering is enabled later, the initial upload then covers their offsets, whichever replica performs it.
 func (c *Compaction) confirmUntiered(ctx context.Context, tp cluster.TopicPartition) error {
 	if c.catchUp != nil {
 		ctx, cancel := context.WithTimeout(ctx, retentionStepTimeout)
@@ -382,8 +382,7 @@ func (c *Compaction) compactor(b compactionBudget, r *replica) *cleaner.Compacto
 	}
 }
 
-// Pace waits until so many more bytes are within
-// log.cleaner.io.max.bytes.per.second, which compaction of logs and of objects share.
+// Pace waits until log.cleaner.io.max.bytes.per.second allows the given bytes. Local and remote compaction share that limit.
 func (c *Compaction) Pace(ctx context.Context, bytes int64) error {
 	c.pace.SetRate(c.Config().BytesPerSecond)
 	if err := c.pace.Take(bytes).Wait(ctx); err != nil {
@@ -461,8 +460,7 @@ func (c *Compaction) handleFailure(ctx context.Context, r *replica, err error) {
 		"partition", r.Key.String(), "dir", r.dir.Path, "err", err)
 }
 
-// forgetIndexes drops the key indexes of partitions that are not here any more, or
-// not compacted.
+// forgetIndexes drops the key indexes of partitions that are no longer hosted here or no longer compacted.
 func (c *Compaction) forgetIndexes() {
 	all, err := c.index.Partitions()
 	if err != nil {
@@ -488,8 +486,8 @@ func (c *Compaction) forgetIndexes() {
 	}
 }
 
-// usesIndex reports whether a replica's key index may be needed. A follower keeps an
-// index of objects, which saves a rebuild if it leads again before the next swap.
+// usesIndex reports whether a replica's key index may be needed. A follower keeps its index of remote objects, which saves a
+// rebuild if it becomes leader again before compaction replaces those objects.
 func (c *Compaction) usesIndex(r *replica) bool {
 	settings := r.p.Settings()
 	if !settings.TierCompacted {

@@ -14,7 +14,7 @@ func (m *Manager) Cordoned() (ids []cluster.DirectoryID) {
 	return ids
 }
 
-// isBetterDir compares two directories for a new replica.
+// isBetterDir reports whether d is a better log directory for a new replica than the other one.
 func (m *Manager) isBetterDir(d, than *dir) bool {
 	if cordoned := m.settings.isCordoned(d); cordoned != m.settings.isCordoned(than) {
 		return !cordoned

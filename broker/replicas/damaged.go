@@ -102,7 +102,7 @@ func (m *Manager) setAsideUnclaimed() {
 	m.damaged = nil
 }
 
-// isDamaged tells an error about a folder's content from one of the disk.
+// isDamaged reports whether err indicates corrupt contents of a folder rather than a disk failure.
 func isDamaged(err error) bool {
 	return errors.As(err, new(*segment.CorruptError))
 }

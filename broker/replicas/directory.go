@@ -71,8 +71,8 @@ func (m *Manager) rewriteCheckpointCopies() {
 	}
 }
 
-// logStartOnlyInCheckpoint reports whether only the checkpoint records a log's start. The
-// catalog has those of tiered logs, and internal topics refuse DeleteRecords.
+// logStartOnlyInCheckpoint reports whether a log's start offset is recorded only in the checkpoint file. That is false for
+// tiered logs, whose start is in the catalog, and for internal topics, which reject DeleteRecords.
 func (m *Manager) logStartOnlyInCheckpoint(tp cluster.TopicPartition) bool {
 	topic, _, exists := m.cfg.Watch.Image().Partition(tp)
 	if !exists || cluster.IsInternalTopic(topic.Name) {

@@ -10,16 +10,16 @@ import (
 	"strandline/internal/disk"
 )
 
-// logIdentity names a partition in the stamps of its log. It is part of the format.
+// logIdentity returns the partition identity recorded in the log's producer snapshots. It is part of the on-disk format.
 func logIdentity(topic cluster.TopicID, k logdir.Key) string {
 	return topic.String() + " " + k.String()
 }
 
-// identifyFolder is logdir.ReadFolder, but it rewrites a partition.metadata that is lost,
-// damaged or another folder's, where the folder belongs to the topic of its name.
+// identifyFolder is like logdir.ReadFolder, but repairs a partition.metadata that is missing, damaged or copied from another
+// folder, provided that the folder belongs to the current topic of that name.
 //
-// The stamps of the log decide that. A log without stamps is taken by its name, as
-// Apache Kafka does, but only on a node that cannot have missed a deletion.
+// The identity in the log's producer snapshots decides that. Without one, the folder name is trusted, as in Apache Kafka,
+// but only on a node that cannot have missed a topic deletion.
 func (m *Manager) identifyFolder(d *dir, k logdir.Key) (f folder, empty bool, err error) {
 	f.dir = d
 	f.Folder, empty, err = logdir.ReadFolder(m.fs, d.Dir, k)

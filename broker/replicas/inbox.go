@@ -8,8 +8,8 @@ import (
 	"strandline/metadata/image"
 )
 
-// changeInbox gathers changes until the applier takes them. Its size is bounded by the
-// number of partitions: changes of one thing merge.
+// changeInbox collects changes until the applier goroutine takes them. Changes to the same partition are merged, so its size
+// is bounded by the number of partitions.
 type changeInbox struct {
 	kick chan struct{} // cap 1
 
@@ -77,8 +77,8 @@ func (b *changeInbox) onImage(img *image.Image, d *image.Delta) {
 				}
 			}
 		}
-		// A change of brokers may fence or unfence this one; one of broker
-		// configs changes every topic's settings.
+		// Recheck every replica: a changed registration may fence or unfence this broker, and
+		// a changed broker config affects the settings of every topic.
 		if len(d.Brokers) > 0 || d.BrokerConfigsChanged() {
 			b.all = true
 		}

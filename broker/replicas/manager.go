@@ -53,8 +53,8 @@ type Config struct {
 	Assign func(ctx context.Context, dirs map[cluster.TopicPartition]cluster.DirectoryID, incomplete []cluster.TopicPartition) error
 	// CheckLeader, if set, calls CheckFiles on another broker.
 	CheckLeader func(context.Context, cluster.BrokerID, cluster.TopicPartition) error
-	// Recheck, if set, looks for the objects of [from, to) before local retention removes their
-	// copies. Remote.ReachableEnd then ends before a missing one.
+	// Recheck, if set, verifies that the remote objects for [from, to) exist before retention removes the local copies. If
+	// one is missing, Remote.ReachableEnd then stops before it.
 	Recheck func(ctx context.Context, tp cluster.TopicPartition, from, to cluster.Offset)
 	// OnDirOffline is called when a log directory fails, and Failed when the last
 	// one does. Both are optional and must not block.
@@ -165,7 +165,7 @@ type Manager struct {
 	closeErr  error
 	started   bool
 
-	// copiesRenewed says that this run has rewritten the checkpoints' copies.
+	// copiesRenewed is true once this process has rewritten the checksummed copies of the checkpoint files.
 	copiesRenewed bool
 
 	// dirReportDue says that the controller may not know where each replica is.
@@ -388,7 +388,7 @@ func (m *Manager) DirOf(tp cluster.TopicPartition) (string, bool) {
 	return r.dir.Path, true
 }
 
-// hook tells Config.Hook of a step.
+// hook calls Config.Hook, if set, with the name of a step.
 func (m *Manager) hook(step string) {
 	if m.cfg.Hook != nil {
 		m.cfg.Hook(step)

@@ -9,8 +9,7 @@ import (
 	"strandline/metadata/image"
 )
 
-// findMissingReplicas lists the replicas that the image places here and that were not found,
-// or not whole.
+// findMissingReplicas records which of the replicas assigned to this broker are missing or incomplete on disk.
 func (m *Manager) findMissingReplicas(img *image.Image) {
 	if !img.Clustered() {
 		return
@@ -29,16 +28,16 @@ func (m *Manager) findMissingReplicas(img *image.Image) {
 	}
 }
 
-// Missing returns the replicas that had no folder at the start. The broker registers
-// them, so that the controller does not elect them for what they once had.
+// Missing returns the replicas that had no folder at startup. The broker reports them when it registers, so that the
+// controller does not elect a replica that has lost its records.
 func (m *Manager) Missing() []cluster.TopicPartition { return m.missing }
 
 // Incomplete returns the replicas with peers that were corrupt or lacked a segment at the
 // start. They may still hold the only copy of other records.
 func (m *Manager) Incomplete() []cluster.TopicPartition { return m.incomplete }
 
-// awaitingRegistration returns the replicas that get no new folder before the broker is registered.
-// An empty folder would hide the loss after a crash, or double one that was found.
+// awaitingRegistration returns the replicas whose folders must not be created until the broker has registered. A new, empty
+// folder would hide the data loss after a crash, or duplicate an existing folder.
 func (m *Manager) awaitingRegistration() map[cluster.TopicPartition]bool {
 	if m.unknownResolved {
 		return nil
@@ -83,8 +82,8 @@ func showsLosses(settings config.Topic, log *locallog.Log) bool {
 	return settings.Tiered || !settings.CleanupPolicy.Compact() && !log.Compacted()
 }
 
-// acceptLoss lowers the checkpoints of a log that lost its tail, before it is written
-// again. They were the evidence of the loss until the controller knew.
+// acceptLoss lowers the checkpoints of a log that lost its last records, before new ones are appended. Until the controller
+// was told, the higher checkpoints were kept as evidence of the loss.
 func (m *Manager) acceptLoss(r *replica) error {
 	if r.role.hole == cluster.NoOffset {
 		return nil
@@ -105,9 +104,9 @@ func (m *Manager) refetchLostSegment(r *replica, want *image.Partition) error {
 	return nil
 }
 
-// reportedDir returns the directory that the controller should have on record. A
-// replica that failed alone is reported as lost, so that a peer takes over.
-// Without peers that is done only for changed files, so that the log gets a new leader epoch.
+// reportedDir returns the directory id to report to the controller. A replica that failed in a healthy directory is reported
+// as lost, so that another replica takes over. A sole replica is reported as lost only if its files were changed externally,
+// so that its log gets a new leader epoch.
 func (r *replica) reportedDir(p *image.Partition) cluster.DirectoryID {
 	if err := r.failure(); err != nil && r.dir.offlineErr() == nil && (len(p.Replicas) > 1 || r.filesChanged()) {
 		return cluster.LostDirectory

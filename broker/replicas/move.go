@@ -35,8 +35,7 @@ const (
 	moveBytes = 1 << 20
 	// movesMax bounds the copies that run at once; others wait.
 	movesMax = 2
-	// moveAttempts bounds how often a copy begins again because the log was
-	// trimmed or begun anew under it.
+	// moveAttempts limits how often a copy restarts because the source log was trimmed or reset.
 	moveAttempts = 5
 	movePause    = 100 * time.Millisecond
 )
@@ -250,7 +249,7 @@ func (m *Moves) attemptMove(ctx context.Context, r *replica, mv *move) (err erro
 	return m.swapInCopy(ctx, r, mv, f, future, log, changes)
 }
 
-// copyAll copies until little is left, and makes that durable.
+// copyAll copies the log until the copy has nearly caught up, and then syncs the copy.
 func (m *Moves) copyAll(ctx context.Context, r *replica, mv *move, log *locallog.Log) (changes int64, err error) {
 	if changes, err = r.p.RunCopyStep(func(source *locallog.Log) error { return source.BeginCopy(log) }); err != nil {
 		return 0, err
@@ -295,10 +294,8 @@ func (m *Moves) copyAll(ctx context.Context, r *replica, mv *move, log *locallog
 	}
 }
 
-// swapInCopy puts the copy in the place of the replica's log. Appends wait
-// meanwhile. From the moment that the copy has its name it is the replica: it has
-// everything, durably, and a higher number of moves than the old folder, which a
-// crash may leave behind.
+// swapInCopy replaces the replica's log with the copy, blocking appends meanwhile. Once renamed, the copy is authoritative:
+// it is complete and durable, and has a higher move count than the old folder, which a crash may leave behind.
 func (m *Moves) swapInCopy(ctx context.Context, r *replica, mv *move, f folder, future string, log *locallog.Log, changes int64) error {
 	m.applying.Lock()
 	defer m.applying.Unlock()
@@ -337,8 +334,7 @@ func (m *Moves) swapInCopy(ctx context.Context, r *replica, mv *move, f folder, 
 	return nil
 }
 
-// renameAndOpenCopy gives the copy its name and opens it. Where that fails the former
-// folder is unchanged.
+// renameAndOpenCopy renames the copy to the replica's folder name and opens it. On failure the old folder is unchanged.
 func (m *Moves) renameAndOpenCopy(r *replica, f folder, future string, old *locallog.Log) (*locallog.Log, error) {
 	start := old.StartOffset()
 	if o, ok := r.dir.Starts.Get(r.Key); ok {
@@ -374,8 +370,8 @@ func (m *Moves) renameAndOpenCopy(r *replica, f folder, future string, old *loca
 	return nil, err
 }
 
-// recordInterruptedMove reports whether a folder is a copy that an earlier run left, and notes
-// its move for resume. The caller removes the folder.
+// recordInterruptedMove reports whether a folder is the unfinished copy of a move from before a restart, and if so records
+// the move so that it is restarted. The caller removes the folder.
 func (m *Moves) recordInterruptedMove(d *dir, name string) bool {
 	tp, ok := logdir.ReadFutureFolder(m.fs, path.Join(d.Path, name))
 	if ok && !tp.Topic.IsZero() {
@@ -390,7 +386,7 @@ type interruptedMove struct {
 	to *dir
 }
 
-// resume begins the moves again that a stop cut off; applying is held.
+// resume restarts the moves that the last shutdown interrupted; applying is held.
 func (m *Moves) resume() {
 	for _, one := range m.interrupted {
 		if r := m.hosted.lookup(one.tp); r != nil && r.p != nil && one.to.offlineErr() == nil {

@@ -191,9 +191,8 @@ func (m *Manager) reportLostFolders(img *image.Image, d *dir, found []folder) {
 	}
 }
 
-// reportNewerThanDirs names the replicas that have no folder because their directory
-// is older than they are. Without that evidence a missing folder proves nothing: a
-// stop may come between a topic's creation and its folder's.
+// reportNewerThanDirs logs the replicas that have no folder because their log directory is an outdated copy from before
+// their creation. Other missing folders prove nothing: the broker may have stopped before it created them.
 func (m *Manager) reportNewerThanDirs(img *image.Image) {
 	dirs := m.dirs
 	if !slices.ContainsFunc(dirs, func(d *dir) bool { return d.Outdated }) {

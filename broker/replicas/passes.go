@@ -20,8 +20,8 @@ const (
 	housekeepingEvery = 100 * time.Millisecond
 	// idleHousekeepingEvery replaces housekeepingEvery while no replica is due and no directory is short of space.
 	idleHousekeepingEvery = 500 * time.Millisecond
-	// The next sweep waits so long for each replica that the last one has looked at, up to
-	// sweepPauseMax. Thousands may be busy, or be held up by an outage of the store.
+	// The is the pause before the next sweep for each replica that the last sweep visited, up to sweepPauseMax. Thousands of
+	// replicas may stay due under load or during an object store outage.
 	sweepPausePerReplica = 250 * time.Microsecond
 	sweepPauseMax        = 900 * time.Millisecond
 	// sweepFlushesMax bounds the concurrent flushes that sweeps start. After kill -9, every
@@ -106,8 +106,8 @@ func (f *flushQueue) start() {
 	}
 }
 
-// sweep does the periodic duties of the logs that are due, and notes their offsets for the
-// next checkpoints. It returns how many those were.
+// sweep runs the periodic maintenance of the logs that are due, and records their offsets for the next checkpoint. It
+// returns the number of logs visited.
 func (m *Manager) sweep(queue *due.Queue, f *flushQueue) (looked int) {
 	m.hosted.visit(m.ctx, queue, m.cfg.Now(), func(r *replica) time.Time {
 		looked++
@@ -143,8 +143,8 @@ func (m *Manager) sweepOne(r *replica) time.Time {
 	return m.cfg.Now()
 }
 
-// trimBelowFloor removes local segments that compaction in the tier has outdated. Erasure
-// cannot wait for a retention pass.
+// trimBelowFloor removes the local segments whose offsets were compacted in the remote tier. It does not wait for the next
+// retention pass, because they may hold values that must be erased.
 func (m *Manager) trimBelowFloor(r *replica) error {
 	removed, bytes, err := r.p.TrimBelowFloor()
 	m.Retention.countRemoved(r, removed, bytes, cleaner.ReasonCompactedRemotely)

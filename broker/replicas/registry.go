@@ -29,7 +29,7 @@ type replica struct {
 type registry struct {
 	blocks  sync.Map   // a block's first partition -> *replicaBlock
 	writing sync.Mutex // serialises changes to blocks
-	// changes gets every change of a replica, of its topic and of its entry in the catalog.
+	// changes is notified whenever a replica, its topic or its entry in the catalog of remote segments changes.
 	changes due.ChangeFeed
 }
 
@@ -74,7 +74,7 @@ func (g *registry) set(tp cluster.TopicPartition, r *replica) {
 	}
 }
 
-// queue returns a periodic task's queue, in which every hosted replica is due.
+// queue creates a work queue for a periodic task. Initially, every hosted replica is due.
 func (g *registry) queue() *due.Queue {
 	q := g.changes.NewQueue()
 	for tp := range g.all() {
@@ -88,7 +88,7 @@ func (g *registry) queue() *due.Queue {
 // catalog changes. The end of Config.Withheld is no such change.
 func (m *Manager) Queue() *due.Queue { return m.hosted.queue() }
 
-// visit is Queue.Visit for the replicas with an open log, until ctx ends.
+// visit calls look for each replica that is due in q and has an open log, until ctx ends. look returns its next due time.
 func (g *registry) visit(ctx context.Context, q *due.Queue, now time.Time, look func(*replica) time.Time) {
 	q.Visit(now, func(tp cluster.TopicPartition) time.Time {
 		if r := g.lookup(tp); r != nil && r.p != nil && ctx.Err() == nil {
@@ -119,7 +119,7 @@ func (g *registry) open(tp cluster.TopicPartition) (*replica, error) {
 	return r, nil
 }
 
-// onLogSynced lets a replica's flusher take up the outcome of a sync that its log ran by itself.
+// onLogSynced notifies a replica's flusher of a background sync of its log, so that the flusher handles the result.
 func (g *registry) onLogSynced(tp cluster.TopicPartition) {
 	if r := g.lookup(tp); r != nil && r.p != nil {
 		r.p.FlushSoon()

@@ -12,18 +12,17 @@ import (
 	"strandline/metadata/image"
 )
 
-// pendingRemoval is a folder that is renamed -delete and waits for its delay.
+// pendingRemoval is a folder that has been renamed with the -delete suffix and is removed once its delay has passed.
 type pendingRemoval struct {
 	dir  *dir
 	path string
 	due  time.Time
 }
 
-// removeReplicas ends replicas that the image has here no more: their topic was
-// deleted, or they were moved. Their folders are renamed, durably, and every
-// checkpoint forgets them, durably, before anything may be made under the same
-// name again (M2). A drain ends thousands in small groups, so the entries of moved
-// replicas leave the files with the next write, or before the next folder is made.
+// removeReplicas closes the replicas that are no longer assigned to this broker, because of a topic deletion or a
+// reassignment. Their folders are durably renamed, and their checkpoint entries durably removed, before the name is reused
+// (M2). Draining a broker reassigns thousands of replicas in small groups, so those entries are removed lazily: with the
+// next checkpoint write, or before the next folder is created.
 func (m *Manager) removeReplicas(img *image.Image, gone []*replica) {
 	dirs := map[*dir]struct{}{}
 	for _, r := range gone {
@@ -134,10 +133,9 @@ func (m *Manager) removeDue(now time.Time) {
 	}
 }
 
-// resolveUnknownFolders decides about the folders of topics that the image did not have
-// at start, once it has caught up with this incarnation's registration: hosted
-// after all, deleted while the broker was down, or a stray that is kept (M2).
-// It reports whether this call decided.
+// resolveUnknownFolders handles the folders whose topics were unknown at startup, once the metadata image includes this
+// broker's current registration. Each folder is hosted, removed because its topic was deleted, or kept as a stray (M2). It
+// reports whether this call resolved them.
 func (m *Manager) resolveUnknownFolders(img *image.Image) bool {
 	if m.unknownResolved || m.epoch.Load() < 0 || img.Index() < uint64(m.epoch.Load()) {
 		return false

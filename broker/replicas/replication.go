@@ -59,8 +59,8 @@ func isrPause(checked int, lagMax time.Duration) time.Duration {
 	return min(time.Duration(checked)*isrPausePerReplica, lagMax/10, isrPauseMax)
 }
 
-// awaitReplicated spares a lone broker the work of replication. It returns false if
-// the manager closes first.
+// awaitReplicated blocks until a hosted partition has more than one replica, so that a single broker does no replication
+// work. It returns false if the manager closes first.
 func (m *Manager) awaitReplicated() bool {
 	select {
 	case <-m.replicated:
@@ -70,7 +70,7 @@ func (m *Manager) awaitReplicated() bool {
 	}
 }
 
-// runISRChecks has its own goroutine, so that a slow disk does not delay it.
+// runISRChecks periodically checks for lagging followers. It has its own goroutine, so that a slow disk does not delay it.
 func (m *Manager) runISRChecks() {
 	if m.cfg.ISR == nil || !m.awaitReplicated() {
 		return

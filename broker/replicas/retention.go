@@ -18,8 +18,8 @@ import (
 // retentionStepTimeout bounds one step of a retention pass that waits for the controller.
 const retentionStepTimeout = 10 * time.Second
 
-// trimCopyMax is how much a pass copies to remove the deleted records from a segment that
-// also has others. Some applications delete records in every interval.
+// trimCopyMax is the most bytes that retention copies to remove deleted records from a partly deleted segment. The limit
+// matters because some applications delete records in every retention interval.
 const trimCopyMax = 64 << 20
 
 // Retention removes the local segments that are past their topic's limits, and
@@ -99,7 +99,7 @@ func (t *Retention) retainOne(ctx context.Context, r *replica) (next time.Time, 
 	return next, plan.FutureStamped
 }
 
-// retain runs one pass over one replica. It waits for the store only with recheck.
+// retain applies retention to one replica. It waits for the object store only if recheck is true.
 func (t *Retention) retain(ctx context.Context, r *replica, recheck bool) (plan cleaner.RetentionPlan, err error) {
 	if s := r.p.Settings(); s.CleanupPolicy.Delete() || s.Tiered {
 		if err := r.p.VerifyMaxTimestamps(); err != nil {
@@ -108,7 +108,7 @@ func (t *Retention) retain(ctx context.Context, r *replica, recheck bool) (plan 
 	}
 	plan, _ = t.plan(r, false)
 	if plan.Roll {
-		// Without room for a new segment the sealed ones must still go.
+		// Even if the disk is too full for a new segment, go on to remove the sealed segments.
 		if err := r.p.Roll(); err != nil && !errors.Is(err, partition.ErrDiskFull) {
 			return plan, err
 		}
@@ -133,8 +133,8 @@ func (t *Retention) retain(ctx context.Context, r *replica, recheck bool) (plan 
 	return plan, t.trimInside(ctx, r, r.p.LogStartOffset(), trimCopyMax, cleaner.ReasonLogStart)
 }
 
-// trimInside removes the first segment's records below an offset. The copy of the others may
-// take half of the free space.
+// trimInside removes the first segment's records below an offset by copying the remaining records. The copy may use up to
+// half of the free disk space.
 func (t *Retention) trimInside(ctx context.Context, r *replica, below cluster.Offset, copyMax int64, why cleaner.Reason) error {
 	freed, err := r.p.TrimWithinSegment(ctx, below, min(copyMax, r.dir.freeBytes.Load()/2))
 	if freed > 0 {
@@ -152,7 +152,7 @@ func (t *Retention) countRemoved(r *replica, removed int, bytes int64, why clean
 	}
 }
 
-// plan asks the policy about one replica, with or without disk pressure.
+// plan computes which segments retention would remove from a replica, with or without disk pressure.
 func (t *Retention) plan(r *replica, pressure bool) (cleaner.RetentionPlan, partition.Status) {
 	s := r.p.Status() // takes RemoteEndOffset before the segments
 	state := cleaner.RetentionState{
@@ -168,8 +168,8 @@ func (t *Retention) plan(r *replica, pressure bool) (cleaner.RetentionPlan, part
 	return cleaner.PlanRetention(state, Limits(r.p.Settings())), s
 }
 
-// Limits are the retention limits that follow from a topic's configuration. Where
-// the tier is off there is no local limit, whatever is left in the tier.
+// Limits derives the retention limits from a topic's configuration. If tiering is disabled, the local.retention.* limits do
+// not apply, even if remote segments remain.
 func Limits(t config.Topic) cleaner.RetentionLimits {
 	l := cleaner.RetentionLimits{Delete: t.CleanupPolicy.Delete(), Age: t.RetentionTime, Bytes: t.RetentionBytes, LocalAge: -1, LocalBytes: -1}
 	if t.Tiered {

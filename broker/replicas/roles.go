@@ -30,9 +30,9 @@ type roleState struct {
 	notified  partition.Leadership
 	promoting bool           // a goroutine runs promote
 	hole      cluster.Offset // the first offset of a lost segment, or NoOffset
-	// incomplete says that the hole was found after the registration. It needs no lock.
+	// incomplete is true if records were found missing after the broker registered. It needs no lock.
 	incomplete atomic.Bool
-	// checked is the partition as of the last success of checkLeader. It needs no lock.
+	// checked is the partition's metadata at the time checkLeader last succeeded. It needs no lock.
 	checked atomic.Pointer[image.Partition]
 }
 
@@ -51,13 +51,13 @@ func (m *Manager) runRoles() {
 		case <-changes.kick:
 		}
 		touched := slices.DeleteFunc(changes.take().affectedReplicas(&m.hosted), func(r *replica) bool { return r.p == nil })
-		// The applier sees the same image, and retries and reports a failure.
+		// Errors are ignored here: the applier handles the same image, and retries and logs any failure.
 		parallel(len(touched), roleChangersMax, func(i int) { _ = m.takeRole(touched[i]) })
 	}
 }
 
-// takeRole gives an open replica its role in the newest image. A leader that needs
-// the store gets there in the background. Errors are retriable.
+// takeRole applies the role from the newest metadata image to an open replica. If a new leader must read the object store,
+// the change completes in the background. Errors are retriable.
 func (m *Manager) takeRole(r *replica) error {
 	defer m.wakeLeadershipWaiters()
 	r.role.Lock()
@@ -143,8 +143,8 @@ func (m *Manager) needsLeaderCheck(r *replica, want *image.Partition) bool {
 	return removes && m.cfg.CheckLeader != nil && r.role.checked.Load() != want
 }
 
-// promote reads the store for a new leader, or checks the leader of a damaged follower. It
-// goes on until the replica has a role.
+// promote runs the slow part of a role change: it reads the object store for a new leader, or has a damaged follower's
+// leader verify its files. It retries until the replica has a role.
 func (m *Manager) promote(r *replica) {
 	for reported := false; ; {
 		select {

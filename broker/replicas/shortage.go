@@ -34,7 +34,7 @@ func (d *dir) recordNoSpace(err error) {
 	d.room.full.Store(true)
 }
 
-// shortage says what a full directory lacks.
+// shortage returns the reason why the directory counts as full.
 func (d *dir) shortage() partition.DiskShortage {
 	switch {
 	case !d.room.refused.Load():
@@ -86,7 +86,7 @@ func (s *Space) probe(d *dir, u disk.Usage, now time.Time) bool {
 func (s *Space) testWrite(d *dir, u disk.Usage) error {
 	bytes := int64(probeBytes)
 	if s.keepsBallast && !d.ballast.Held() {
-		bytes += ballastMaxBytes // the room that the ballast gave up is not for clients
+		bytes += ballastMaxBytes // clients must not use the space reserved for checkpoints
 	}
 	return disk.ProbeSpace(s.fs, d.Path, probeFiles, min(bytes, u.TotalBytes/16))
 }

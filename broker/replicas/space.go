@@ -27,8 +27,7 @@ const (
 	// between two housekeeping checks.
 	nearReserveBytes      = 1 << 30
 	nearReserveCheckEvery = 5 * time.Millisecond
-	// resumeFreeBytesMax bounds the free space that has to be there before clients
-	// write again after the disk itself had no room.
+	// resumeFreeBytesMax caps the free space required to accept produce requests again after a write failed on a full disk.
 	resumeFreeBytesMax = 128 << 20
 	// ballastMaxBytes bounds the space that a log directory reserves for its checkpoints:
 	// twice the largest file, because the old version exists while the new one is written.
@@ -51,15 +50,14 @@ type Space struct {
 	logger                  *slog.Logger
 }
 
-// noSpace says that an error means a full disk.
+// noSpace reports whether err means that the disk is full.
 func noSpace(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
-// headroom compares the free space of one file system with the reserve. Below the
-// reserve, or once a write found no room, clients are refused until there is an
-// eighth more than the reserve; below one and a half times the reserve uploaded
-// segments are removed.
+// headroom tracks a file system's free space against disk.reserved.bytes. If free space falls below the reserve or a write
+// finds the disk full, produce requests are refused until 9/8 of the reserve is free. Below 1.5 times the reserve, local
+// copies of uploaded segments are removed.
 type headroom struct {
 	full       atomic.Bool  // clients are refused
 	refused    atomic.Bool  // the file system has refused a write during this shortage
@@ -258,9 +256,9 @@ func (s *Space) OnFullDisks() (all []partition.Status) {
 	return all
 }
 
-// MakeRoom removes uploaded segments, oldest first, until another directory has so many
-// bytes beyond the reserve. Local retention alone may keep a shared disk too full for
-// ever. Only log directories on a file system of the same size give way.
+// MakeRoom removes local copies of uploaded segments, oldest first, until the directory other has the given bytes free
+// beyond the reserve. Local retention alone might never free a shared disk. Only log directories whose file system has the
+// same size as other's are trimmed.
 func (s *Space) MakeRoom(other string, bytes int64) {
 	theirs, err := s.fs.Usage(other)
 	for _, d := range s.dirs {

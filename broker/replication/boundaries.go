@@ -9,7 +9,7 @@ import (
 	"strandline/internal/cluster"
 )
 
-// boundaryBytes is the size of a boundary: the base offset, and two ages in milliseconds.
+// boundaryBytes is the encoded size of a segment boundary: the base offset, and two ages in milliseconds.
 const boundaryBytes = 24
 
 // appendBoundaries appends the tagged field that describes the leader's segments.

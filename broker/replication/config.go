@@ -75,7 +75,7 @@ type Config struct {
 	positionsMax int // tests lower defaultPositionsMax
 }
 
-// longPollTimeout is the duration of a long poll. Several fit into the lag time.
+// longPollTimeout returns the maximum wait of a follower's fetch, which is a fraction of replica.lag.time.max.ms at most.
 func (c *Config) longPollTimeout() time.Duration {
 	return max(min(c.Wait, c.LagMax/4), 2*watermarkLinger)
 }

@@ -18,8 +18,8 @@ import (
 	"strandline/internal/ratelimit"
 )
 
-// backgroundJobWait is how long a fetch without new positions waits for jobs that have just moved
-// to the background. A sync often ends within it, which saves a round trip.
+// backgroundJobWait is how long the fetch loop waits for newly started background jobs before it sends a request without new
+// fetch offsets. An fsync often finishes in that time, which saves a round trip.
 const backgroundJobWait = time.Millisecond
 
 // fetcher copies the partitions that one broker leads, over one connection.

@@ -51,7 +51,7 @@ type follower struct {
 	position partition.FetchPosition
 	slow     bool // its last append took longer than slowAppend
 	retry    retryBackoff
-	// wantsBytes says that the last references could not be read.
+	// wantsBytes is true if the last bundle download failed, so the next fetch asks the leader for the records themselves.
 	wantsBytes bool
 
 	copy       replicaquota.ReplicaThrottle
@@ -111,8 +111,8 @@ func (p *follower) apply(a *partitionResponse) (err error) {
 	return nil
 }
 
-// needsNewPosition reports whether the leader now waits for a new position (R2). It ignores
-// unresolved references, because a follower always sends a position after those.
+// needsNewPosition reports whether the leader omits this partition until the follower sends a new fetch offset (R2). It ignores
+// unresolved bundle references, after which a follower always sends a new offset.
 func (a *partitionResponse) needsNewPosition() bool {
 	return len(a.Records) > 0 || a.refusal != nil || a.diverging != nil
 }

@@ -28,8 +28,8 @@ const (
 	silenceChecks = 4
 )
 
-// frameConn is a connection that one goroutine reads and writes. That goroutine waits for
-// frames and for local events in the same read, so a round needs no hand-over.
+// frameConn is a connection that a single goroutine reads and writes. Local events interrupt that goroutine's blocking read, so
+// a fetch round trip needs no switch between goroutines.
 type frameConn struct {
 	conn net.Conn
 	ctx  context.Context // ends with the link

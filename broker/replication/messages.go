@@ -25,7 +25,8 @@ const (
 	// Tagged fields of a partition in a response. Only the first is Kafka's.
 	tagDiverging       = 0
 	tagTombstonesBelow = 10_000
-	// tagReferences holds references. In a request it is empty, and permits them.
+	// tagReferences carries object store references in place of records. In a request it is empty, and means that the follower
+	// accepts them.
 	tagReferences = 10_001
 	tagBoundaries = 10_002
 

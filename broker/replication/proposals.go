@@ -72,6 +72,6 @@ func (m *Manager) submit(batch []partition.ISRProposal) []error {
 		}
 		err = fmt.Errorf("the controller answered with an unfitting %T", result)
 	}
-	// The cause is only quoted, so that it cannot pass for a refusal.
+	// Format err with %s, not %w, so that callers cannot mistake it for a definite refusal by the controller.
 	return slices.Repeat([]error{fmt.Errorf("%w: %s", request.ErrOutcomeUnknown, err.Error())}, len(batch))
 }

@@ -48,7 +48,7 @@ func recordBytes(r *partition.ReadResult) int {
 	return bytes
 }
 
-// takesReferences reports whether the next fetch may be answered with references.
+// takesReferences reports whether the leader may answer the next fetch with object store references instead of records.
 func (p *follower) takesReferences() bool {
 	return p.position.Bucket && !p.wantsBytes && p.fetcher.m.cfg.Bundles.Readable()
 }

@@ -18,8 +18,8 @@ import (
 	"strandline/internal/cluster"
 )
 
-// watermarkLinger is how long a new high watermark or log start waits for records to travel
-// with. Without it, every append would cost two round trips.
+// watermarkLinger is how long a response with only a new high watermark or log start offset is delayed, in case records arrive
+// to send with it. Without it, every append would cost two round trips.
 const watermarkLinger = 5 * time.Millisecond
 
 // responseBytesMax keeps a response and its last batch within a frame's length.
@@ -46,7 +46,7 @@ type session struct {
 	reading     []*sessionPartition
 	again       []*sessionPartition // to be read once more, although no waiter announces a change
 
-	// mu is taken under a partition's lock, so no partition is called under it.
+	// mu is acquired while a partition's lock is held, so no partition method may be called while holding mu.
 	mu      sync.Mutex
 	parts   map[cluster.TopicPartition]*sessionPartition // only the session's goroutine writes
 	changed []*sessionPartition                          // to be read, oldest first
@@ -238,8 +238,8 @@ func (s *session) wakeLocked() {
 	}
 }
 
-// wakeByLocked wakes the link no later than at. It leaves an earlier alarm alone: under
-// load, a rare needless wake-up is cheaper than a timer reset in every round.
+// wakeByLocked schedules a wake-up of the session's goroutine no later than at. It keeps an earlier timer: under load, a rare
+// needless wake-up is cheaper than resetting the timer for every fetch.
 func (s *session) wakeByLocked(at time.Time) {
 	if now := time.Now(); at.Before(s.alarmAt) || !s.alarmAt.After(now) {
 		s.alarmAt = at
@@ -264,7 +264,7 @@ func (s *session) readAndRespond() error {
 	}
 }
 
-// wait returns false if there are changes to read first.
+// wait arranges for the session to be woken later. It returns false if partitions have changed and must be read first.
 func (s *session) wait() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -289,7 +289,7 @@ func (s *session) takeChanged() {
 	}
 }
 
-// readChanged reports whether the response must leave now.
+// readChanged reads the partitions that have changed, and reports whether the response must be sent immediately.
 func (s *session) readChanged() (urgent bool) {
 	s.takeChanged()
 	room := min(max(int(s.req.MaxBytes), 1), responseBytesMax)
@@ -328,7 +328,7 @@ func (m leaderOffsets) after(told leaderOffsets) bool {
 	return m.highWatermark > told.highWatermark || m.logStart > told.logStart
 }
 
-// serveFirst puts partitions that found no room at the front of the queue (R3).
+// serveFirst moves partitions that did not fit into the response to the front of the read queue (R3).
 func (s *session) serveFirst(parts []*sessionPartition) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -342,9 +342,9 @@ func (s *session) serveFirst(parts []*sessionPartition) {
 	}
 }
 
-// read reads a partition. Without room it still reports the follower's position. It
-// returns false if this broker has yet to take the role that the follower knows of.
-// RoleChanged then repeats the read, so the follower needs no retry.
+// read reads up to room bytes of a partition. Even with no room, it tells the partition the follower's fetch offset. It returns
+// false if the follower knows of a leader change that this broker has not applied yet. RoleChanged then repeats the read, so
+// the follower need not retry.
 func (s *session) read(p *sessionPartition, room int) bool {
 	if s.attach(p, s.m.replica(p.tp)); p.replica == nil {
 		return false

@@ -8,8 +8,8 @@ import (
 	"strandline/internal/cluster"
 )
 
-// A leader throttles a partition by reading no records of it. A follower throttles one by
-// keeping its position back. The connection goes on for the other partitions in both cases.
+// A leader throttles a partition by reading none of its records, and a follower by not sending its fetch offset. In both cases
+// the connection keeps serving the other partitions.
 
 // throttleAllowance returns how many bytes of a partition may be sent now, up to most (R5).
 // With 0, the partition is read again when its turn has come.
@@ -55,8 +55,8 @@ func (p *follower) passThrottle() bool {
 	return p.maxBytes > 0
 }
 
-// positionToSend hides the high watermark in a throttled follower's first position. The
-// leader then answers even if it has no records, and the admission passes on at once.
+// positionToSend returns the position for the next fetch. A throttled follower's first fetch omits its high watermark, so that
+// the leader responds even without records and the throttle is released for other partitions at once.
 func (p *follower) positionToSend() partition.FetchPosition {
 	at := p.position
 	if p.leaderMark == cluster.NoOffset && p.copy.Throttled() {

@@ -34,8 +34,8 @@ type Config struct {
 
 	// Bind opens a listening socket at host:port. Nil: TCP.
 	Bind func(address string) (net.Listener, error)
-	// Share, if set, takes each socket that Listen binds and returns the listener of
-	// its Kafka connections.
+	// Share, optionally wraps each socket that Listen binds, so that other protocols can share the port. It returns a listener
+	// that yields only the Kafka connections.
 	Share func(name string, l net.Listener) net.Listener
 
 	// Keys holds the key stores of the TLS listeners. It is nil without TLS.

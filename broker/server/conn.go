@@ -279,7 +279,7 @@ func (c *conn) writeLoop() {
 			out = c.sender.NewOut()
 		}
 		err := c.complete(e, out)
-		// One fetch of a follower often completes several produce requests.
+		// Batch the ready responses into one write: a single follower fetch often completes several produce requests.
 		for err == nil && out.Bytes() < coalesceBytes {
 			if e, ok = c.queue.nextReady(); !ok {
 				break

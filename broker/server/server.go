@@ -156,7 +156,7 @@ func (s *Server) DisconnectAll() {
 	defer s.mu.Unlock()
 	for c := range s.conns {
 		c.close(reasonHungDisk)
-		// Close waits for a sendfile that hangs, and tells the client nothing before that.
+		// Also shut down the write side, because Close blocks on a hung sendfile before it notifies the client.
 		if tcp, ok := socketOf(c.nc).(*net.TCPConn); ok {
 			_ = tcp.CloseWrite()
 		}

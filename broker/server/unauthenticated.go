@@ -74,8 +74,8 @@ func (s *Server) awaitRoomLocked(listener string) {
 	s.room.Wait()
 }
 
-// pickToCloseLocked returns the oldest unauthenticated connection of the address that has the most. It
-// considers other listeners only if the exhausted limit is not this listener's own.
+// pickToCloseLocked returns the oldest unauthenticated connection of the IP address with the most such connections. It
+// considers other listeners only if the limit that was reached is broker-wide.
 func (s *Server) pickToCloseLocked(listener string) (victim *conn, since time.Time) {
 	own := !s.listenerHasRoomLocked(listener)
 	type address struct {

@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// recheckEvery is how often a creation that lacks brokers is retried if no broker changes.
-	// The controller stops waiting for a silent broker without changing the image.
+	// recheckEvery is how often a topic creation that lacks brokers is retried without a metadata change. Polling is needed
+	// because the controller can stop waiting for an absent broker without updating the metadata.
 	recheckEvery = time.Second
 	// lastAttemptReserve is the least time that is left for the last attempt and its answer.
 	lastAttemptReserve = 200 * time.Millisecond
@@ -40,7 +40,7 @@ type Config struct {
 	// AwaitLeadership waits until this broker leads a partition, if the image says that
 	// it should. It returns false if ctx ends first.
 	AwaitLeadership func(ctx context.Context, tp cluster.TopicPartition) bool
-	// DiskFull reports whether the metadata directory is using its reserve.
+	// DiskFull reports whether the metadata directory's disk is so full that its reserved space is in use.
 	DiskFull func() bool
 	// Hung reports whether a disk hangs while other brokers could work. It is nil for
 	// a lone broker.
@@ -105,7 +105,7 @@ func (s *Submitter) awaitBrokers(ctx context.Context, req request.CreateTopics, 
 	defer cancel()
 	changed := make(chan struct{}, 1)
 	defer s.cfg.Metadata.Subscribe(func(_ *image.Image, d *image.Delta) {
-		if len(d.Brokers) > 0 { // true of the first call, so a change since the refusal is not missed
+		if len(d.Brokers) > 0 { // also true for the initial callback, so no change since the refusal is missed
 			chans.Signal(changed)
 		}
 	})()

@@ -73,8 +73,8 @@ func comparePartitions(a, b Partition) int {
 type Metadata struct {
 	// Producer is the current producer id and epoch. In PrepareCommit and PrepareAbort, the markers carry it.
 	Producer Producer
-	// LastEpoch is the epoch that the current instance had before, which
-	// identifies its retries. It is NoProducerEpoch for a new instance.
+	// LastEpoch is the producer's epoch before its latest bump, used to recognize retries. It is NoProducerEpoch for a new
+	// producer instance.
 	LastEpoch cluster.ProducerEpoch
 	// PreviousID is the producer id that ran out of epochs. NextID replaces the
 	// current id once the markers are written. Each may be NoProducerID.

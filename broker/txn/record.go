@@ -17,7 +17,7 @@ const (
 	lastEpochTag = 10000
 )
 
-// RecordGrowthBytesMax bounds the bytes that a record gains between Ongoing and Prepare*.
+// RecordGrowthBytesMax bounds how much a transaction's record grows from Ongoing to PrepareCommit or PrepareAbort.
 const RecordGrowthBytesMax = 32
 
 // CheckID refuses a transactional id that is empty or does not fit a key.

@@ -150,8 +150,8 @@ func (m Metadata) withDecision(version int16, commit bool) Metadata {
 	return m
 }
 
-// endWithNewEpoch is End in version 2. A client cannot know whether a failed
-// produce has begun a transaction, so it may abort when none is ongoing.
+// endWithNewEpoch implements End for transaction version 2 (KIP-890). It allows an abort when no transaction is ongoing,
+// because a client cannot know whether a failed produce began one.
 func (m Metadata) endWithNewEpoch(env Env, p Producer, commit bool) Result {
 	switch err := m.checkProducer(p); {
 	case m.State.Completing():

@@ -32,7 +32,7 @@ const (
 	abandoned
 )
 
-// call is a request on its way through a shard.
+// call is a request that is queued or running on a shard, with the channel for its result.
 type call struct {
 	id      string
 	apply   transition
@@ -78,14 +78,14 @@ func (c *Coordinator) submit(ctx context.Context, call *call) txn.Result {
 		return txn.Result{Err: err}
 	}
 	step := call.wait(ctx)
-	// A result without a change needs a leadership check (X1). A committed change proves the leadership.
+	// If nothing was written, check that this broker still leads (X1). A committed write already proves that.
 	if !step.Changed && !c.cfg.Leads(tp) {
 		return txn.Result{Err: txn.ErrNotCoordinator}
 	}
 	return step
 }
 
-// wait returns the call's outcome, or gives the call up.
+// wait returns the call's result, or an error result if it times out or ctx ends.
 func (c *call) wait(ctx context.Context) txn.Result {
 	defer c.phase.Store(abandoned)
 	for range commitWait / markerWait {
@@ -116,8 +116,8 @@ func (c *Coordinator) partitionOf(id string) (cluster.TopicPartition, error) {
 	return cluster.TopicPartition{Topic: t.ID, Partition: cluster.CoordinatorPartition(id, int32(len(t.Partitions)))}, nil
 }
 
-// whenLoaded repeats a call to the runtime while this broker is elected but does
-// not serve yet. That takes milliseconds, much less than a client's back-off.
+// whenLoaded retries try while this broker leads the partition but has not loaded it yet. Loading takes milliseconds, so
+// waiting here is much faster than a client's retry back-off.
 func (c *Coordinator) whenLoaded(ctx context.Context, tp cluster.TopicPartition, try func() error) error {
 	for pause := time.Millisecond; c.cfg.Leads(tp); pause *= 2 {
 		err := try()

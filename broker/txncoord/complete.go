@@ -55,8 +55,8 @@ func (s *shard) retry(id string, try func() error) bool {
 	}
 }
 
-// storeComplete appends CompleteCommit or CompleteAbort and waits for its commit. The requests that
-// waited for it run right behind it, so the next transaction shares its batch and its sync.
+// storeComplete appends CompleteCommit or CompleteAbort and waits for the commit. Requests parked on the transaction run
+// immediately after the append, so the next transaction's record shares the same batch and fsync.
 func (s *shard) storeComplete(id string) error {
 	c := newCall(id, txn.Metadata.Complete)
 	err := s.c.runtime.Do(s.partition, func(now time.Time, m coordruntime.Machine, tx *coordruntime.Tx) {

@@ -91,8 +91,8 @@ type markerDelivery struct {
 // markerTarget is one partition that must get the marker.
 type markerTarget struct {
 	name txn.Partition
-	// partitionEpoch is where the marker was last sent. The topic id is looked up once, so a
-	// new topic of the same name ends the wait too.
+	// partitionEpoch is the partition and leader epoch to which the marker was last sent. The topic id is resolved only once,
+	// so a topic that is recreated under the same name counts as deleted.
 	partitionEpoch
 	last  *brokerCall // the latest call, or nil; only its reply counts (R2)
 	state error       // why the marker is still missing, or nil
@@ -219,7 +219,7 @@ func (d *markerDelivery) progress() deliveryProgress {
 	return p
 }
 
-// catchUp rules out that a missing topic is merely newer than the image.
+// catchUp waits for the metadata image to catch up with the controller, so that a topic still missing is known to be deleted.
 func (d *markerDelivery) catchUp(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()

@@ -142,13 +142,13 @@ func (r *Router) call(ctx context.Context, to cluster.BrokerID, b frameBody, c r
 	}
 }
 
-// image returns the image, and a channel that is closed when it is outdated.
+// image returns the current metadata image, and a channel that is closed when that image becomes outdated.
 func (r *Router) image() (*image.Image, <-chan struct{}) {
 	changed := *r.changed.Load()
 	return r.cfg.Watch.Image(), changed
 }
 
-// partitionEpoch is one leader epoch of a partition.
+// partitionEpoch pairs a partition with a leader epoch.
 type partitionEpoch struct {
 	tp    cluster.TopicPartition
 	epoch cluster.LeaderEpoch

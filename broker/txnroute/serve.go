@@ -105,9 +105,8 @@ func (r *Router) appendMarkers(ctx context.Context, c markerCall, answer func(re
 	answer(outcome)
 }
 
-// serveVerify asks this broker's coordinator, if the caller's image agrees with ours.
-// The coordinator keeps topics by name. With an older image, it would send the marker
-// to a deleted topic of that name.
+// serveVerify passes a verification to the local coordinator, but only if the caller's metadata agrees with ours. The
+// coordinator tracks topics by name, so with stale metadata it would send the marker to a deleted topic of the same name.
 func (r *Router) serveVerify(ctx context.Context, c verifyCall) reply {
 	n, img := len(c.Partitions), r.cfg.Watch.Image()
 	if broker, current := coordinatorOf(img, c.TransactionalID); broker != r.cfg.Self || current.epoch < c.epoch {

@@ -14,8 +14,8 @@ import (
 const (
 	// verifyTimeout bounds the wait for a coordinator's reply to a verification.
 	verifyTimeout = 5 * time.Second
-	// coordinatorSearchTimeout bounds the retries while a coordinator moves. They spare the client
-	// an error and its back-off.
+	// coordinatorSearchTimeout bounds retries while the coordinator moves. Retrying here saves the client an error and a
+	// back-off.
 	coordinatorSearchTimeout = 500 * time.Millisecond
 )
 

@@ -75,8 +75,8 @@ func NewSender(conn net.Conn, gate *DiskReadLimiter, stats *Stats, progress *ato
 	return s
 }
 
-// AlwaysCork keeps the bytes after a single region in that region's last packet. It costs
-// two system calls, and saves a packet and a wake-up of the receiver.
+// AlwaysCork sets TCP_CORK even for a response with a single file region, so that the trailing bytes share the region's last
+// packet. It costs two system calls, and saves a packet and a wake-up of the receiver.
 func (s *Sender) AlwaysCork() { s.corkOne = true }
 
 // Send writes everything in o and empties it. After an error the connection is

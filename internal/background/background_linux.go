@@ -56,9 +56,8 @@ func Yield() {
 }
 
 const (
-	// A yield that takes slowYield shows that the processors are saturated. Each further
-	// one would trade microseconds of work for a whole turn, and the work would starve.
-	// Yields then pause for pauseFactor times the loss, at most pauseMax.
+	// A yield that takes slowYield or longer means that the CPUs are saturated, and further yields would starve the background
+	// work. Yielding is then suspended for pauseFactor times that yield's duration, at most pauseMax.
 	slowYield   = 10 * time.Millisecond
 	pauseFactor = 20
 	pauseMax    = 10 * time.Second

@@ -16,7 +16,7 @@ const (
 type heapStats struct {
 	allocated uint64 // bytes allocated since the process started
 	live      uint64 // bytes in use after the last garbage collection
-	held      uint64 // live, garbage, and free memory that the system has not got back
+	held      uint64 // bytes not returned to the operating system: live, garbage and free
 }
 
 func readHeap() heapStats {
@@ -30,7 +30,7 @@ func readHeap() heapStats {
 	return heapStats{s[0].Value.Uint64(), s[1].Value.Uint64(), s[2].Value.Uint64() + s[3].Value.Uint64()}
 }
 
-// worthTrimming reports a large surplus that the process will not need again soon.
+// worthTrimming reports whether the heap holds much unused memory that the process will not need again soon.
 func worthTrimming(before, now heapStats) bool {
 	surplus := now.held - min(now.held, now.live)
 	return surplus > max(surplusBytesMin, now.live/8) && now.allocated-before.allocated < surplus/16

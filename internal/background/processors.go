@@ -49,9 +49,8 @@ func (p *maxProcsAdjuster) setCompacting(busy bool) {
 	}
 }
 
-// mayRaise reports whether only the machine limits GOMAXPROCS. An operator's
-// setting must be kept, and exceeding a cgroup's CPU limit would get
-// the whole process throttled.
+// mayRaise reports whether GOMAXPROCS may be raised, which requires that only the CPU count limits it. An operator's setting
+// must be kept, and exceeding a cgroup's CPU limit would get the whole process throttled.
 func (p *maxProcsAdjuster) mayRaise() bool {
 	return os.Getenv("GOMAXPROCS") == "" && runtime.GOMAXPROCS(0) == runtime.NumCPU()
 }

@@ -65,7 +65,7 @@ type TopicID UUID
 // DirectoryID identifies a log or metadata directory (KIP-858).
 type DirectoryID UUID
 
-// LostDirectory is what a broker reports for a single replica that has failed.
+// LostDirectory is the directory id that a broker reports for an individual replica that has failed.
 var LostDirectory = DirectoryID{15: 1}
 
 // IncarnationID identifies one run of a broker process.

@@ -18,14 +18,14 @@ const (
 )
 
 const (
-	// replicasPerDescriptor keeps the limit of replicas in proportion to the descriptors. At
-	// the limit, about one replica in eleven can be written without syncing and closing another's file.
+	// replicasPerDescriptor is how many replicas a broker may host per file descriptor. At that limit, about one replica in
+	// eleven can keep a file open for writing; the others must first sync and close another log's file.
 	replicasPerDescriptor = 8
 	// transientFiles is the descriptors set aside for briefly opened files, such as indexes and snapshots.
 	transientFiles = 64
 )
 
-// Budget shares out a number of descriptors. It is safe for concurrent use.
+// Budget divides the process's file descriptors among logs, clients and other nodes. It is safe for concurrent use.
 type Budget struct {
 	total    int
 	reserve  int
@@ -60,10 +60,10 @@ func (b *Budget) forLogsAndClients() int {
 	return b.total - b.reserve - min(coreAlone+corePerPeer*int(b.peers.Load()), b.total/4)
 }
 
-// guaranteedSockets is the number of sockets that each kind of listener may have even inside the reserve.
+// guaranteedSockets returns how many sockets each kind of listener may hold even if only reserved descriptors are left.
 func (b *Budget) guaranteedSockets() int { return b.reserve / 4 }
 
-// exhausted reports whether only the reserve is left.
+// exhausted reports whether only the reserved file descriptors are left.
 func (b *Budget) exhausted() bool { return b.lowestFree() >= b.total-b.reserve }
 
 // SetPeers records the number of other nodes in the cluster.
@@ -87,8 +87,8 @@ func (b *Budget) CheckTotal(logger *slog.Logger) error {
 // ReadHandlesMax returns how many files may stay open between reads.
 func (b *Budget) ReadHandlesMax() int { return min(max(b.total/32, 1), 1024) }
 
-// WritersMax returns how many logs may have a file open for writing. lingering is the number
-// of files that only responses hold open. An eighth of what is left stays free for new clients.
+// WritersMax returns how many logs may have a file open for writing. lingering is the number of files that are open only for
+// responses in flight. An eighth of the remaining descriptors is kept free for new clients.
 func (b *Budget) WritersMax(lingering int) int {
 	reads := b.ReadHandlesMax() + max(lingering, disk.LingeringPerCached*b.ReadHandlesMax())
 	free := b.forLogsAndClients() - int(b.clients.Load()) - reads - transientFiles
@@ -100,8 +100,8 @@ func (b *Budget) ClientsMax() int {
 	return max(b.forLogsAndClients()-(1+disk.LingeringPerCached)*b.ReadHandlesMax()-2*b.guaranteedSockets(), b.reserve)
 }
 
-// AdmitsClient reports whether one more client may connect. A few always may, so that
-// topics can be deleted.
+// AdmitsClient reports whether one more client may connect. A few clients are admitted even when descriptors run out, so that
+// an operator can still delete topics.
 func (b *Budget) AdmitsClient() bool {
 	open := int(b.clients.Load())
 	return open < b.guaranteedSockets() || open < b.ClientsMax() && !b.exhausted()

@@ -11,7 +11,7 @@ import (
 // ErrExhausted means that only reserved descriptors are left. disk.IsOutOfDescriptors is true of it.
 var ErrExhausted = fmt.Errorf("%w: the remaining descriptors are reserved for metadata and connections", syscall.EMFILE)
 
-// Guard returns a file system that opens no file with a descriptor of the reserve.
+// Guard wraps files so that opening a file fails with ErrExhausted when only reserved descriptors are left.
 func (b *Budget) Guard(files disk.FS) disk.FS { return guardedFS{files, b} }
 
 type guardedFS struct {

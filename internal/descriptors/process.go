@@ -27,7 +27,7 @@ func ProcessLimit() int {
 	return int(min(limit.Cur, math.MaxInt32))
 }
 
-// lowestFree duplicates standard error, which Go keeps open, to see which number is next.
+// lowestFree returns the lowest unused file descriptor. It finds it by duplicating standard error, which Go keeps open.
 func lowestFree() int {
 	fd, err := unix.FcntlInt(uintptr(syscall.Stderr), unix.F_DUPFD_CLOEXEC, 0)
 	switch {

@@ -35,8 +35,8 @@ type BallastConfig struct {
 	// Of and Effect are phrases for the log message: the folder's name, and the
 	// consequence of releasing the ballast.
 	Of, Effect string
-	// OnRelease, if set, is called when the reserved space is released. It must not block.
-	// Its owner reports the full disk, so the ballast logs only a warning.
+	// OnRelease, if set, is called when the reserved space is released, and must not block. It is then responsible for
+	// reporting the full disk, so the Ballast logs only a warning.
 	OnRelease func(cause error)
 	Logger    *slog.Logger
 }
@@ -50,8 +50,8 @@ type Ballast struct {
 
 	mu   Mutex // held while the ballast file is created or removed
 	held atomic.Bool
-	// made counts the times that the file was made, so that of several writes
-	// that found no room one removes it and the others only try again.
+	// made counts how often the ballast file was created. When several writes find the disk full, it ensures that only one
+	// removes the file and the others just retry.
 	made atomic.Int64
 }
 
@@ -218,8 +218,8 @@ func (b *Ballast) Lock(name string) (c io.Closer, err error) {
 	return c, err
 }
 
-// ballastFile is a file that may use the ballast. A failed SyncData is not tried
-// again: the contents of the disk are then unknown.
+// ballastFile is a file whose writes release the reserved space and retry if the disk is full. A failed SyncData is not
+// retried, because the contents of the disk are then unknown.
 type ballastFile struct {
 	File
 	b *Ballast

@@ -13,8 +13,8 @@ import (
 const IdleAfter = 10 * time.Second
 
 const (
-	// LingeringPerCached is how many files only readers may hold open, per slot of a HandleCache.
-	// Beyond that, CopyIfScarce copies regions into memory.
+	// LingeringPerCached limits, per slot of a HandleCache, the files that stay open only because readers still use them.
+	// Beyond that limit, CopyIfScarce copies regions into memory.
 	LingeringPerCached = 4
 	// copiedBytesMax bounds the memory of the copies that CopyIfScarce makes.
 	copiedBytesMax = 256 << 20
@@ -133,8 +133,8 @@ func (c *HandleCache) removeLocked(e *list.Element) *Handle {
 	return entry.handle
 }
 
-// Disown releases the references that kept files open between uses. A file that a reader
-// still holds counts as lingering until it closes.
+// Disown releases the references that kept files open between uses. A file that a reader still holds is counted by Lingering
+// until it closes.
 func (c *HandleCache) Disown(handles ...*Handle) {
 	for _, h := range handles {
 		c.lingering.Add(1)

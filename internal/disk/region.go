@@ -89,9 +89,8 @@ type Region struct {
 	Handle   *Handle
 	Position int64
 	Bytes    int64
-	// Resident says that the bytes were written or read recently enough to be
-	// taken as lying in the page cache, so that sending them does not block on
-	// the disk.
+	// Resident is true if the bytes were written or read so recently that they are assumed to be in the page cache. Sending
+	// them should then not block on the disk.
 	Resident bool
 }
 

@@ -146,8 +146,8 @@ func (w *Watchdog) tick(d *watchedDir) {
 	}
 }
 
-// runProbes rewrites the lock file's first byte in place, which needs no room. Only the
-// time of the calls matters: the directory's owner finds its errors.
+// runProbes tests an idle disk for hangs by rewriting the lock file's first byte, which needs no free space. Errors are
+// ignored: only the duration matters here, and the directory's owner detects failures.
 func (w *Watchdog) runProbes(d *watchedDir) {
 	for range d.probe {
 		f, err := w.Open(path.Join(d.dir, ".lock"))
@@ -181,8 +181,8 @@ func (w *Watchdog) HungDirs() (dirs []string) {
 	return dirs
 }
 
-// Blocks reports whether a name's directory hangs, and not only in syncs. Writes to the
-// page cache often go on while syncs wait.
+// Blocks reports whether calls other than syncs hang in the directory that holds name. Writes to the page cache often go on
+// while syncs wait.
 func (w *Watchdog) Blocks(name string) bool {
 	d := w.dirOf(name)
 	return d != nil && d.blocks.Load()

@@ -43,8 +43,8 @@ type change struct {
 // Touch reports that a partition has changed. It does not block.
 func (b *ChangeFeed) Touch(tp cluster.TopicPartition) { b.addChange(change{tp: tp}) }
 
-// TouchFunc returns Touch for one partition. Between two visits, all calls but the first
-// cost one atomic load.
+// TouchFunc returns a function that calls Touch for tp. Between two calls of Queue.Visit, only its first call does any work;
+// the others cost one atomic load.
 func (b *ChangeFeed) TouchFunc(tp cluster.TopicPartition) func() {
 	listed := new(atomic.Bool)
 	return func() {
@@ -161,8 +161,8 @@ func groupByTopic(set map[cluster.TopicPartition]struct{}) []cluster.TopicPartit
 	return slices.Concat(all[start:], all[:start])
 }
 
-// WaitUntilDue waits until a partition changes or its time comes, or most has passed. A task with a
-// short interval calls it between visits, because waking is most of what an idle process costs.
+// WaitUntilDue waits until a partition changes or its timer expires, but no longer than most. Tasks with short intervals call
+// it between visits, because wake-ups are the main CPU cost of an idle process.
 func (q *Queue) WaitUntilDue(ctx context.Context, now time.Time, most time.Duration) {
 	q.mu.Lock()
 	ready := len(q.ready)
@@ -199,7 +199,7 @@ func (q *Queue) setTimer(tp cluster.TopicPartition, at time.Time) {
 	}
 }
 
-// Never is the zero time. It says that only a change makes a partition due.
+// Never is the zero time. A check returns it if the partition needs no further check until it changes.
 var Never time.Time
 
 // Earliest returns the earliest of the times that is not Never.

@@ -89,7 +89,7 @@ type socket struct {
 	ahead     []byte
 }
 
-// Read reads ahead while the peer sends faster than records are taken.
+// Read reads from the socket, through a read-ahead buffer while data arrives faster than crypto/tls consumes it.
 func (s *socket) Read(b []byte) (int, error) {
 	if s.space == nil {
 		if !s.streaming || len(b) < 4<<10 {

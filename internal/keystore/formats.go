@@ -117,8 +117,8 @@ func latin1(password string) []byte {
 	return b
 }
 
-// keyPair finds the key's certificate and puts its issuers behind it. A store may list
-// them in any order, beside unrelated certificates.
+// keyPair finds the private key's certificate and builds its chain of issuers. A key store may list them in any order, among
+// unrelated certificates.
 func (c storeContents) keyPair() (*tls.Certificate, error) {
 	signer, ok := c.key.(crypto.Signer)
 	if !ok {

@@ -10,7 +10,7 @@ import (
 // baseConfig applies the protocols and cipher suites, which have the same names in Java
 // and Go. It leaves out versions before TLS 1.2 and suites that Go lacks or calls insecure.
 func baseConfig(settings Settings) (*tls.Config, error) {
-	// Without tickets, each connection is checked against the current trust store.
+	// Session tickets are disabled, so that each connection is checked against the current trust store.
 	c := &tls.Config{MinVersion: tls.VersionTLS12, MaxVersion: tls.VersionTLS13, SessionTicketsDisabled: true, DynamicRecordSizingDisabled: true}
 	allows := func(list []string, name string) bool { return len(list) == 0 || slices.Contains(list, name) }
 	var has12, has13 bool

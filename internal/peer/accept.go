@@ -10,7 +10,7 @@ import (
 // loginStepsMax bounds the tokens of a login. SCRAM needs two.
 const loginStepsMax = 4
 
-// incomingConn is an incoming connection whose first byte, still unread, is the magic one.
+// incomingConn is an accepted connection whose first byte, still unread, marks it as coming from another node.
 type incomingConn struct {
 	conn      net.Conn
 	encrypted bool
@@ -58,8 +58,8 @@ func (m *Mesh) acceptNode(ctx context.Context, c incomingConn, scope Scope, g *G
 // may tell which users exist.
 type failedLogin struct{ error }
 
-// refuse answers with the cause and without the cluster id. A silent close would look like
-// the end of this process.
+// refuse tells a rejected caller the cause, without revealing the cluster id. If the connection were closed silently, the
+// caller would conclude that this process had died.
 func (m *Mesh) refuse(c net.Conn, g *Guard, cause error) {
 	m.logRefusal(c, g, cause)
 	answer := greeting{Identity: Identity{Node: m.Self().Node}, Refusal: cause.Error()}
@@ -73,8 +73,8 @@ func (m *Mesh) logRefusal(c net.Conn, g *Guard, cause error) {
 	m.warn(m.acceptLog, "refused a connection to a listener for nodes", "listener", g.Listener, "remote", c.RemoteAddr().String(), "cause", cause.Error())
 }
 
-// admit decides whether a caller may act as a node, and audits that. hello is its first frame,
-// which a login replaces with the frame that follows it.
+// admit decides whether a caller may act as a node, and writes the decision to the audit log. hello is the caller's first
+// frame; after a SASL login it is overwritten with the greeting that follows.
 func (g *Guard) admit(ctx context.Context, c *incomingConn, hello *greeting) error {
 	if g.Plaintext && !c.encrypted && hello.Login == nil {
 		return nil
@@ -123,8 +123,8 @@ func (g *Guard) check(ctx context.Context, c *incomingConn, hello *greeting) (er
 	return nil
 }
 
-// closeOnRevoke closes the caller's connection when its login ends. Other connections stay unwrapped,
-// since sendfile needs their descriptor.
+// closeOnRevoke wraps c so that it is closed when its SASL login is revoked. A connection whose login cannot be revoked stays
+// unwrapped, because sendfile needs its descriptor.
 func (g *Guard) closeOnRevoke(c *incomingConn, mechanism string) error {
 	conn := c.conn
 	stop, err := g.Watch(mechanism, c.principal, func() { _ = conn.Close() })

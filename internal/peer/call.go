@@ -119,7 +119,7 @@ func (m *Mesh) dispatchCall(ctx context.Context, from Identity, scope Scope, msg
 	m.mu.Lock()
 	self, h := m.self, m.methods[msg.Method]
 	m.mu.Unlock()
-	// This node may have joined a cluster since the greeting.
+	// Check the cluster id again: this node may have joined a cluster since the connection was opened.
 	if h.scope&scope == 0 || self.inOtherCluster(from) {
 		return message{Err: &RemoteError{Message: fmt.Sprintf("node %d does not serve %q on this listener", self.Node, msg.Method), Unserved: true}}
 	}

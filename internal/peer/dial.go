@@ -108,9 +108,8 @@ func isHangUp(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }
 
-// diagnoseHangUp tells a node that broke off a handshake from a proxy before a dead one. A live
-// node of any release answers a plaintext greeting, if only to refuse it. The greeting
-// names no cluster and no stream.
+// diagnoseHangUp finds out whether a live node closed the handshake, or a proxy in front of a dead node did. It sends a
+// plaintext greeting that names no cluster and no stream, which a live node of any release answers, if only to refuse it.
 func (m *Mesh) diagnoseHangUp(ctx context.Context, to Endpoint, creds Credentials) error {
 	c, err := m.network.Dial(ctx, to.Address)
 	if err != nil {

@@ -55,7 +55,7 @@ type Endpoint struct {
 	InterBroker bool `json:"-"`
 }
 
-// Scope is a set of listener roles. A handler is reachable only in its scope.
+// Scope is a set of listener roles. A handler can be called only on listeners with one of its roles.
 type Scope uint8
 
 // The roles of a listener. A node without a controller listener gives both to its

@@ -7,7 +7,7 @@ import (
 	"strandline/internal/connlimit"
 )
 
-// pendingLimit bounds a listener's connections that are not served yet.
+// pendingConnsMax limits the connections that a listener has accepted but does not serve yet.
 const pendingConnsMax = 1024
 
 // LimitPendingConns lowers the number of connections that a listener holds before they are
@@ -16,8 +16,8 @@ func (m *Mesh) LimitPendingConns(limit func() int) {
 	m.pendingLimit = func() int { return min(pendingConnsMax, limit()) }
 }
 
-// pendingConns holds the connections that are silent, in a handshake, or waiting for the server.
-// At the limit the oldest ends, so connections that stall cannot lock the nodes out.
+// pendingConns holds the connections that are silent, in a handshake, or waiting for the server. At the limit the oldest is
+// closed, so that stalled connections cannot keep other nodes from connecting.
 type pendingConns struct{ connlimit.List }
 
 // track adds c, and returns a context that ends when c is evicted. Older connections

@@ -24,8 +24,8 @@ func (m *Mesh) Ping(ctx context.Context, to cluster.BrokerID) bool {
 	return err == nil || errors.As(err, new(*RemoteError))
 }
 
-// OwnHost returns this end's host in a connection to one of the addresses. It tries
-// until ctx ends, and calls waiting about once a minute meanwhile.
+// OwnHost connects to one of the addresses and returns the local host of that connection. It retries until ctx ends, and calls
+// waiting about once a minute meanwhile.
 func OwnHost(ctx context.Context, network Network, addresses []string, waiting func()) (string, error) {
 	for attempt := 0; ; attempt++ {
 		for _, address := range addresses {

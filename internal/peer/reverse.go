@@ -65,8 +65,8 @@ func (m *Mesh) offerReverseConn(to Endpoint) bool {
 	return true
 }
 
-// expectReverseConns records whether a node offers reverse connections, as its latest greeting says. Without
-// an address it offers none.
+// expectReverseConns records whether a node opens connections for this controller to use instead of dialling it. An empty
+// from.Address means that it does not.
 func (m *Mesh) expectReverseConns(from Endpoint) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -103,8 +103,8 @@ func (m *Mesh) holdReverseConn(c net.Conn, from Endpoint) {
 	_ = c.Close()
 }
 
-// takeReverseConn waits for an offered connection. If none is ready, it first dials the node's port,
-// so that the end of its process shows at once.
+// takeReverseConn waits for a connection that the other node opens for this controller to use. If none is ready, it first
+// dials the node's port, to detect a dead process at once.
 func (m *Mesh) takeReverseConn(ctx context.Context, to Endpoint, offers chan net.Conn) (net.Conn, error) {
 	select {
 	case c := <-offers:

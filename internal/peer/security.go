@@ -22,11 +22,10 @@ type Guard struct {
 	TLS func(context.Context, net.Conn) (c net.Conn, principal string, err error)
 	// Login starts the server's side of a SASL exchange. nil: the listener has no SASL.
 	Login func(mechanism string) (SASLExchange, error)
-	// Watch follows a completed login. It calls revoke if the login ends before stop is called.
-	// It returns no stop for a login that cannot end. Watch may be nil.
+	// Watch, if not nil, monitors a completed login and calls revoke if it becomes invalid before stop is called. stop is nil
+	// for a login that cannot be revoked.
 	Watch func(mechanism, principal string, revoke func()) (stop func(), err error)
-	// Audit gets each attempt to act as a node, except one that the listener admits without
-	// credentials. It may be nil.
+	// Audit, if not nil, is called for each attempt to connect as a node, unless it is admitted without credentials.
 	Audit func(AuthAttempt)
 	// Admits reports whether a principal may act as a node. nil: every one may.
 	Admits func(ctx context.Context, principal string) bool
@@ -44,8 +43,8 @@ type AuthAttempt struct {
 	Err       error  // nil if the caller was admitted
 }
 
-// SASLExchange takes each token of a SASL login. The login is complete once it returns a principal
-// and no error. It delays a failure, against the guessing of passwords.
+// SASLExchange processes the next token of a SASL login. The login is complete once it returns a principal and no error. It
+// delays failures to slow down password guessing.
 type SASLExchange = func(ctx context.Context, token []byte) (reply []byte, principal string, err error)
 
 // Credentials is how a node connects to one kind of listener. The zero value is plaintext.
@@ -76,9 +75,8 @@ type Security struct {
 // SetSecurity sets how the mesh connects. Call it before any other method.
 func (m *Mesh) SetSecurity(s Security) { m.security = s }
 
-// HandshakeError means that a live process answered, but TLS, the login or the check of
-// the principal failed. It wraps no error, so that a closed connection cannot pass for
-// the end of that process.
+// HandshakeError means that a live process answered, but TLS, the login or the principal check failed. It wraps no error, so
+// that callers cannot mistake a closed connection for the death of that process.
 type HandshakeError struct{ Cause string }
 
 func (e *HandshakeError) Error() string { return "the handshake between nodes failed: " + e.Cause }
@@ -101,7 +99,7 @@ var (
 	errNodesOnly = errors.New("a controller listener takes no Kafka clients once any listener is secured: use a client listener")
 )
 
-// newLogLimit bounds the log lines of one direction, since nodes retry without end.
+// newLogLimit returns a rate limiter for logging failed dials or accepts, since nodes retry forever.
 func newLogLimit() *rate.Limiter { return rate.NewLimiter(rate.Every(5*time.Second), 10) }
 
 func (m *Mesh) warn(limit *rate.Limiter, msg string, args ...any) {

@@ -116,8 +116,8 @@ func (s *splitListener) routeConn(ctx context.Context, raw net.Conn) (serve func
 		<-s.unrouted
 		return s.identify(ctx, c)
 	case first == tlsHandshake && s.scope&InterBroker != 0 && (!s.served.Load() || s.ctx.Err() != nil):
-		// A starting or stopping broker hangs up on clients. The command line then probes for TLS,
-		// which is no sign of a wrong setting.
+		// Close without a warning: when a starting or stopping broker hangs up, the command line probes for TLS, and that does
+		// not indicate a misconfiguration.
 		_ = c.Close()
 	default:
 		if first == tlsHandshake {
@@ -155,8 +155,8 @@ func (s *splitListener) identify(ctx context.Context, raw net.Conn) (serve func(
 	return nil
 }
 
-// acceptTLS runs TLS where the listener has it, and returns the first byte inside. That is
-// 0 for a client that stays silent. A node in plaintext is returned too, since it gets an answer.
+// acceptTLS runs the TLS handshake if the listener uses TLS, and returns the first application byte, or 0 if the client stays
+// silent. A node that connects in plaintext is returned too, so that it can be answered.
 func (s *splitListener) acceptTLS(ctx context.Context, raw net.Conn) (incomingConn, byte, error) {
 	c, first, err := peekWithin(raw, handshakeTimeout)
 	if err != nil || first == magic || s.guard.TLS == nil {
@@ -190,9 +190,8 @@ func (e encryptedConn) Principal() string { return e.principal }
 // NetConn returns the socket under TLS.
 func (e encryptedConn) NetConn() net.Conn { return e.socket }
 
-// firstByte waits for a connection's first byte. A node gives up after greetingTimeout, so only
-// a Kafka client is silent for longer. On a crowded listener the wait ends early, so
-// that silent clients neither delay other connections nor get evicted.
+// firstByte waits for a connection's first byte. Nodes give up after greetingTimeout, so a longer silence means a Kafka
+// client. If many connections are waiting, the wait ends early, so that silent clients neither delay others nor get evicted.
 func (s *splitListener) firstByte(raw net.Conn, limit time.Duration) (c net.Conn, first byte, err error) {
 	for range limit / crowdedFirstByteTimeout {
 		c, first, err = peekWithin(raw, crowdedFirstByteTimeout)
@@ -215,8 +214,8 @@ func peekWithin(raw net.Conn, limit time.Duration) (net.Conn, byte, error) {
 	return c, first, err
 }
 
-// passToAccept waits for Accept to take c. A server at its connection limit may take long.
-// A full queue would then lock the other nodes out, so c is dropped in that case.
+// passToAccept waits for Accept to take c, which may be slow if the server is at its connection limit. If the queue of waiting
+// connections fills up, c is dropped so that other nodes can still connect.
 func (s *splitListener) passToAccept(ctx context.Context, c net.Conn) bool {
 	for {
 		select {

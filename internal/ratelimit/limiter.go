@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// sliceSeconds is how many seconds' worth of bytes a Slice has, and an idle limiter may save up.
+	// sliceSeconds, multiplied by the rate, gives the result of Slice and the largest burst after an idle period.
 	sliceSeconds = 0.1
 	// timerMaxSeconds keeps a huge debt from overflowing a time.Duration.
 	timerMaxSeconds = 3600
@@ -26,7 +26,7 @@ type Limiter struct {
 	timer  *time.Timer
 }
 
-// Turn is a place in a Limiter's queue, and then the right to move some bytes.
+// Turn is a request to transfer some bytes. It waits in a Limiter's queue until the rate allows it to begin.
 type Turn struct {
 	limiter   *Limiter
 	begun     chan struct{}
@@ -35,8 +35,8 @@ type Turn struct {
 	settled   bool
 }
 
-// SetRate sets the limit, which is at least 1. A new rate forgives the debt, so it
-// applies at once, also to the turns that wait.
+// SetRate sets the limit, which is at least 1. Changing it forgets the bytes granted ahead of the old rate, so the new rate
+// applies at once, also to waiting callers.
 func (l *Limiter) SetRate(bytesPerSecond float64) {
 	if bytesPerSecond < 1 || math.IsNaN(bytesPerSecond) {
 		bytesPerSecond = 1
@@ -48,7 +48,7 @@ func (l *Limiter) SetRate(bytesPerSecond float64) {
 	})
 }
 
-// WaitedSeconds returns how long all turns together have waited, up to now.
+// WaitedSeconds returns the total time that callers have waited for the limiter so far.
 func (l *Limiter) WaitedSeconds() (seconds float64) {
 	l.update(func() { seconds = l.waited })
 	return seconds
@@ -61,11 +61,11 @@ func (l *Limiter) State() (bytesPerSecond float64, waiting int) {
 	return l.rate, len(l.queue)
 }
 
-// Take queues a turn for work that cannot be divided.
+// Take queues a request to transfer the given bytes in one piece.
 func (l *Limiter) Take(bytes int64) *Turn { return l.enqueue(bytes, false) }
 
-// Slice returns a tenth of a second's worth of bytes. Turns of at most that size keep
-// the flow smooth and the shares equal.
+// Slice returns the bytes that the rate allows in a tenth of a second. Requests of at most that size keep the flow smooth and
+// share the rate fairly.
 func (l *Limiter) Slice() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -79,8 +79,7 @@ func (l *Limiter) sliceLocked() int64 {
 	return int64(math.Ceil(l.rate * sliceSeconds))
 }
 
-// TakeSlice queues a turn for so many bytes, or for a Slice if that is less when the
-// turn begins.
+// TakeSlice queues a request for up to most bytes. When it begins, it is granted no more than Slice bytes.
 func (l *Limiter) TakeSlice(most int64) *Turn { return l.enqueue(most, true) }
 
 func (l *Limiter) enqueue(bytes int64, divisible bool) *Turn {
@@ -89,8 +88,7 @@ func (l *Limiter) enqueue(bytes int64, divisible bool) *Turn {
 	return t
 }
 
-// update accounts for the time that has passed, applies a change, and begins the
-// turns that are due.
+// update accounts for the elapsed time, calls change, and grants the queued requests that the rate now allows.
 func (l *Limiter) update(change func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -116,10 +114,10 @@ func (l *Limiter) update(change func()) {
 	}
 }
 
-// Begun is closed when the turn begins.
+// Begun returns a channel that is closed when the transfer may begin.
 func (t *Turn) Begun() <-chan struct{} { return t.begun }
 
-// HasBegun reports whether the turn has begun.
+// HasBegun reports whether the limiter has allowed the transfer to begin.
 func (t *Turn) HasBegun() bool {
 	select {
 	case <-t.begun:
@@ -129,7 +127,7 @@ func (t *Turn) HasBegun() bool {
 	}
 }
 
-// Wait returns when the turn begins. If ctx ends first, it gives the turn up.
+// Wait blocks until the transfer may begin. If ctx ends first, it removes t from the queue.
 func (t *Turn) Wait(ctx context.Context) error {
 	select {
 	case <-t.begun:
@@ -142,9 +140,8 @@ func (t *Turn) Wait(ctx context.Context) error {
 	return err
 }
 
-// ChargeActual charges the bytes that were moved instead of those that the turn was taken
-// for. A turn that still waits leaves the queue. Only the first call counts, and a turn
-// that moved exactly its requested bytes needs no call.
+// ChargeActual charges the limiter for the bytes actually transferred instead of those requested. If t is still waiting, it
+// leaves the queue. Only the first call counts, and none is needed if the two amounts are equal.
 func (t *Turn) ChargeActual(moved int64) {
 	l := t.limiter
 	l.update(func() {

@@ -38,8 +38,8 @@ func Read(name string) (string, error) {
 	return Decode(data)
 }
 
-// Decode is like Text, for settings and secrets. It reads what is not UTF-8 as Windows-1252,
-// which covers Latin-1, the encoding of Kafka's files.
+// Decode is like Text, but for settings and secrets. Input that is not valid UTF-8 is read as Windows-1252, which covers
+// Latin-1, the encoding of Kafka's files.
 func Decode(data []byte) (string, error) {
 	text, err := Text(data)
 	if err == nil && !utf8.ValidString(text) {

@@ -117,8 +117,8 @@ func (t Tables) Credential(user string, m Mechanism) (Credential, bool) {
 	return t.Credentials.get(credentialKey(user, m))
 }
 
-// PasswordRows returns each user's credentials for all mechanisms, with new salts. An
-// error names no user, because a line with only a password looks like a name.
+// PasswordRows returns rows with each user's SCRAM credentials for all mechanisms, using new salts.
+// Its errors omit the user name, because a malformed input line could have put a password there.
 func PasswordRows(passwords map[string]string) (rows []Row, _ error) {
 	if len(passwords) == 0 {
 		return nil, errors.New("there is no name=password line")

@@ -13,7 +13,7 @@ import (
 	"strings"
 )
 
-// saltFormat says how a salt looks, and so which tool made it: kafkaSaltFormat, or an alphabet and a length.
+// saltFormat describes the shape of a SCRAM salt. It is either kafkaSaltFormat or "alphabet:length".
 type saltFormat string
 
 const (
@@ -67,8 +67,8 @@ func (f saltFormat) generate(random func(n int) []byte) []byte {
 	return salt
 }
 
-// NewDecoySeed returns the text that a cluster stores once for NewDecoyCredentials: a random secret,
-// then the forms of the present salts. Neither depends on a password.
+// NewDecoySeed returns a seed for NewDecoyCredentials, which a cluster stores once. The seed consists of a
+// random secret and the formats of the existing credentials' salts. It does not depend on any password.
 func NewDecoySeed(t Table[Credential]) string {
 	words := []string{rand.Text()}
 	forms := NewDecoyCredentials("", t).forms
@@ -89,7 +89,7 @@ type DecoyCredentials struct {
 	iterations map[saltFormat]map[Mechanism][]int32
 }
 
-// NewDecoyCredentials reads every credential. Equal arguments give equal decoys.
+// NewDecoyCredentials returns a deterministic generator of fake credentials that resemble those in t. It scans all of t.
 func NewDecoyCredentials(seed string, t Table[Credential]) DecoyCredentials {
 	secret, seeded, _ := strings.Cut(seed, " ")
 	d := DecoyCredentials{secret: []byte(secret), iterations: map[saltFormat]map[Mechanism][]int32{}}

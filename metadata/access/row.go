@@ -94,6 +94,6 @@ func Import(b []byte) ([]Row, error) {
 	return rows, nil
 }
 
-// RestoreWarning is for the operator after any return to an earlier state of the tables.
+// RestoreWarning is shown to the operator after users, ACLs and quotas are restored from an earlier state.
 const RestoreWarning = "users, ACLs and quotas may be those of an earlier state: passwords and rights " +
 	"that were revoked since then are valid again; check `strandline user list` and `strandline acl list`"

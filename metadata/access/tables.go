@@ -41,7 +41,7 @@ func (t Tables) Apply(rows []Row) (Tables, error) {
 	return t, nil
 }
 
-// StoredRow returns the row that the tables hold under r's key, or else r's deletion.
+// StoredRow returns the stored row with r's key. If there is none, it returns a row that deletes that key.
 func (t Tables) StoredRow(r Row) Row {
 	switch {
 	case r.table() == aclRow:

@@ -117,8 +117,8 @@ func applyStarted(ctx Context, sum Summary, r Reader, ev StartedEvent) (Edit, er
 	}}}, nil
 }
 
-// checkUpload refuses a segment that does not extend the remote end. With ahead, it may
-// start past that end.
+// checkUpload returns an error unless the segment extends the remote log from its end offset. If ahead
+// is set, the segment may also start after that offset.
 func checkUpload(sum Summary, sp request.SegmentSpan, epoch cluster.LeaderEpoch, ahead bool) error {
 	switch {
 	case sum.Importing() && sum.ImportEpoch != epoch:
@@ -200,7 +200,7 @@ func checkPublishable(ctx Context, s Segment, epoch cluster.LeaderEpoch) error {
 	return nil
 }
 
-// checkObject refuses a summary that no complete object can have.
+// checkObject returns an error if the summary's values are impossible for a completely uploaded object.
 func checkObject(id cluster.SegmentID, o request.ObjectSummary, epoch cluster.LeaderEpoch) error {
 	ok := o.SegmentBytes > 0 && o.IndexPosition >= o.SegmentBytes && o.IndexBytes >= 0 && o.FooterBytes >= 0 &&
 		o.IndexPosition <= o.ObjectBytes && o.IndexBytes <= o.ObjectBytes-o.IndexPosition &&

@@ -58,10 +58,10 @@ type Segment struct {
 	// UploadedMs is when a live segment's newest records were published, in Unix ms.
 	// A swap keeps it. It is 0 in every other state.
 	UploadedMs int64
-	// FilteredAt is the position of the key index that filtered the object; 0: none did.
+	// FilteredAt is the log offset that the key index had reached when compaction rewrote the object; 0 if it never did.
 	FilteredAt cluster.Offset
-	// Generation is the partition's generation at the swap that made the segment, 0 for an
-	// upload. Once the segment is replaced, it is the first generation without the segment.
+	// Generation is the value of Summary.Generation (a counter of segment replacements) when this segment replaced others, or
+	// 0 for a plain upload. For a replaced segment, it is the first value at which the segment was no longer live.
 	Generation int64
 }
 
@@ -101,10 +101,10 @@ type Summary struct {
 
 	// Generation rises whenever live segments are replaced, and when an import ends.
 	Generation int64
-	// Floor is the offset below which only the tier may serve records.
+	// Floor is the offset below which records must be read from the object store, never from a local log.
 	Floor cluster.Offset
-	// No record below CleanPoint has an older value in the tier. The controller
-	// recorded that at CleanPointMs, in Unix ms.
+	// CleanPoint is the offset up to which the remote log is compacted: no record below it has an older
+	// value of its key there. CleanPointMs is when the controller recorded it, in Unix ms.
 	CleanPoint   cluster.Offset
 	CleanPointMs int64
 	// PurgePoint is the last clean point whose waiting time has passed. Tombstones below it may be removed.
@@ -123,8 +123,8 @@ const ImportEndUnknown cluster.Offset = math.MaxInt64
 // at any time, so no replica or reader may rely on them.
 func (s Summary) Importing() bool { return s.ImportEnd > 0 }
 
-// Readable returns the summary that replicas and readers go by. It shows an empty tier
-// during an import.
+// Readable returns the summary as replicas and readers must see it. While a compacted local log is
+// being imported into the object store, that summary shows no remote segments.
 func (s Summary) Readable() Summary {
 	if s.Importing() {
 		s.RemoteEnd, s.MaxTimestamp, s.LastEpoch = min(s.LogStart, s.RemoteEnd), -1, cluster.NoLeaderEpoch
@@ -167,10 +167,9 @@ type Reader interface {
 	LiveFrom(o cluster.Offset) iter.Seq2[Segment, error]
 }
 
-// Edit holds the writes that result from an event. Put holds whole segments; a
-// segment that is put as not live leaves the live ones (its base offset stays the
-// same), and Delete names segments, none of them live, to forget. Put must be carried
-// out in order, because a swap's output takes the base offset of its first input.
+// Edit holds the writes that result from an event. Put lists the segments to store; storing one in a state other than Live
+// removes it from the live segments and keeps its base offset. Delete lists non-live segments to remove. Put must be
+// applied in order, because a replacement segment has the same base offset as the first segment that it replaces.
 type Edit struct {
 	Summary Summary
 	Put     []Segment

@@ -8,8 +8,7 @@ import (
 	"strandline/metadata/request"
 )
 
-// Stored values start with their version, the lowest that holds them. FORMAT.md has
-// the fields in order.
+// Each stored value starts with a version byte: the lowest version that can represent it. FORMAT.md lists the fields.
 const (
 	plainVersion     = 1
 	compactedVersion = 2 // appends fields to version 1 of a segment or summary; needs metadata level 4
@@ -26,7 +25,7 @@ func (e *CorruptError) Error() string {
 	return fmt.Sprintf("corrupt catalog %s at byte %d: %s", e.What, e.Position, e.Cause)
 }
 
-// version1UploadedMs is the UploadedMs that version 1 implies.
+// version1UploadedMs returns the value of UploadedMs for a segment encoded in version 1, which lacks that field.
 func (s Segment) version1UploadedMs() int64 {
 	if s.State == Live {
 		return s.ChangedMs

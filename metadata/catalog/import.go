@@ -5,8 +5,8 @@ import (
 	"strandline/metadata/request"
 )
 
-// ImportEvent begins an import; see request.BeginImport. The controller also sends it:
-// with ImportEndUnknown to demand an import, and with an End of 0 to cancel one.
+// ImportEvent begins an import, the upload of a locally compacted log; see request.BeginImport. The controller
+// also sends it, with End set to ImportEndUnknown to require an import, or to 0 to cancel one.
 type ImportEvent struct {
 	LeaderEpoch cluster.LeaderEpoch
 	Base, End   cluster.Offset

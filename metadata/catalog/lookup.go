@@ -16,11 +16,8 @@ func FindOffset(sum Summary, r Reader, o cluster.Offset) (Segment, bool, error) 
 	return s, true, nil
 }
 
-// FindTimestamp returns the first live segment at or after from (the segment
-// that holds from included) whose MaxTimestamp is at least ts. It reads a
-// number of segments that grows with the logarithm of the log's length, plus
-// those that follow where the highest timestamp belonged to a segment that has
-// expired.
+// FindTimestamp returns the first live segment that ends after offset from and has a MaxTimestamp of at least ts. It uses
+// a binary search, followed by a linear scan if the highest timestamp belonged to a segment that has since expired.
 func FindTimestamp(sum Summary, r Reader, ts int64, from cluster.Offset) (Segment, bool, error) {
 	if ts > sum.MaxTimestamp || from >= sum.RemoteEnd || sum.Readable().LiveCount == 0 {
 		return Segment{}, false, nil
@@ -46,10 +43,8 @@ func FindTimestamp(sum Summary, r Reader, ts int64, from cluster.Offset) (Segmen
 	return Segment{}, false, nil
 }
 
-// FindEpoch returns the last live segment whose first batch has a leader epoch
-// of at most e: the end of epoch e lies in it where its LastEpoch is above e,
-// and at its end or after it otherwise. False: every live segment starts with a
-// later epoch, or there is none.
+// FindEpoch returns the last live segment whose first batch has a leader epoch of at most e, or false if there is none. If
+// the segment's LastEpoch is above e, epoch e ends inside the segment. Otherwise it ends at or after the segment's end.
 func FindEpoch(sum Summary, r Reader, e cluster.LeaderEpoch) (Segment, bool, error) {
 	if sum.Readable().LiveCount == 0 {
 		return Segment{}, false, nil
@@ -65,9 +60,8 @@ func FindEpoch(sum Summary, r Reader, e cluster.LeaderEpoch) (Segment, bool, err
 	return s, true, nil
 }
 
-// search gives the base offset of the first live segment that starts in
-// [lo, hi) and for which later is true, or hi. Once true of a segment, later
-// must be true of all that follow it.
+// search does a binary search among the live segments that start in [lo, hi). It returns the base offset of the first for
+// which later is true, or hi if there is none. If later is true for a segment, it must be true for all following ones.
 func search(r Reader, lo, hi cluster.Offset, later func(Segment) bool) (cluster.Offset, error) {
 	for lo < hi {
 		mid := lo + (hi-lo)/2

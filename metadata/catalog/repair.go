@@ -5,15 +5,14 @@ import (
 	"strandline/metadata/request"
 )
 
-// Repairable reports whether a replica's log may hold the same batches as a live segment.
-// It cannot once compaction has changed them.
+// Repairable reports whether a live segment could be uploaded again from a replica's local log. That
+// is impossible once compaction has changed the segment's batches.
 func (s Segment) Repairable() bool {
 	return s.State == Live && !s.Object.Rewritten && !s.Object.Imported
 }
 
-// RepairedBy reports whether an object over the segment's offsets has the same records. Two
-// logs with one leader epoch at an offset are equal up to there (I3). The object may lack
-// batches that were deleted from the start of the log.
+// RepairedBy reports whether o, a new upload of the segment's offsets, has the same records and so can replace it. Two logs that
+// have the same leader epoch at an offset are identical up to that offset (I3). The new object may lack batches below logStart.
 func (s Segment) RepairedBy(o request.ObjectSummary, logStart cluster.Offset) bool {
 	was := s.Object
 	whole := o.SegmentBytes == was.SegmentBytes && o.RecordCount == was.RecordCount && o.FirstEpoch == was.FirstEpoch && o.MaxTimestamp == was.MaxTimestamp

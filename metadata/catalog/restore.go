@@ -7,8 +7,8 @@ import (
 	"strandline/metadata/request"
 )
 
-// ResetEvent empties the tier for the segments of a manifest of a higher generation,
-// which start at Base. It changes nothing at the same generation.
+// ResetEvent retires all live segments, so that those of a newer manifest can be restored starting at
+// Base. It has no effect if the catalog already has the manifest's Generation.
 type ResetEvent struct {
 	LeaderEpoch cluster.LeaderEpoch
 	Generation  int64
@@ -75,9 +75,9 @@ func applyRestored(ctx Context, sum Summary, r Reader, ev RestoredEvent) (Edit, 
 	return e, nil
 }
 
-// RelocateForRetirement gives an object that is about to be retired a range and epochs that continue
-// the tier. It keeps the object's own end in FilteredAt, which no dead segment uses, and marks
-// that with NoLeaderEpoch.
+// RelocateForRetirement gives an obsolete object made-up offsets and epochs, so that it can be
+// appended to the catalog and then retired. The real end offset is saved in FilteredAt, which retired
+// segments do not otherwise use. An epoch of NoLeaderEpoch marks such a segment.
 func RelocateForRetirement(s request.RestoredSegment, base, end cluster.Offset, epoch cluster.LeaderEpoch) request.RestoredSegment {
 	s.Base, s.End, s.FilteredAt = base, end, s.End
 	s.LeaderEpoch, s.Object.FirstEpoch, s.Object.LastEpoch = cluster.NoLeaderEpoch, epoch, epoch

@@ -5,8 +5,8 @@ import (
 	"strandline/metadata/request"
 )
 
-// SwappedEvent replaces adjacent live segments with a started one over the same offsets.
-// Unless the object is a rewrite, it repairs a single segment, and the floor stays.
+// SwappedEvent replaces adjacent live segments with a newly uploaded one that covers the same offsets. If the
+// new object is not the output of compaction, it repairs a single segment and Summary.Floor is unchanged.
 type SwappedEvent struct {
 	LeaderEpoch cluster.LeaderEpoch
 	Inputs      []cluster.SegmentID
@@ -15,7 +15,7 @@ type SwappedEvent struct {
 	FilteredAt  cluster.Offset
 }
 
-// CleanPointEvent moves the clean point and the purge point; see request.RecordCleanPoint.
+// CleanPointEvent records how far the remote log is compacted; see request.RecordCleanPoint.
 type CleanPointEvent struct {
 	LeaderEpoch cluster.LeaderEpoch
 	Offset      cluster.Offset

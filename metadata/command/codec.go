@@ -15,7 +15,7 @@ import (
 const (
 	formatVersion = 1
 	crcBytes      = 4
-	// overheadBytes bounds the size of the envelope.
+	// overheadBytes is the maximum size of a command's header and checksum.
 	overheadBytes = 1 + 5*binary.MaxVarintLen64 + crcBytes
 )
 

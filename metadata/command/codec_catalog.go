@@ -91,7 +91,7 @@ func readRestored(r *varint.Reader) catalog.Event {
 	}}
 }
 
-// appendEventExtension appends what version 2 of an event's record adds.
+// appendEventExtension appends the extra fields that version 2 of a catalog event's record has.
 func appendEventExtension(b []byte, ev catalog.Event) []byte {
 	switch ev := ev.(type) {
 	case catalog.StartedEvent:

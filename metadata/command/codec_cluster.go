@@ -6,7 +6,7 @@ import (
 	"strandline/metadata/request"
 )
 
-// appendExtension appends what version 2 of a record has after the payload of version 1.
+// appendExtension appends the extra fields of a version 2 record, which follow its version 1 payload.
 func appendExtension(b []byte, rec Record) []byte {
 	switch v := rec.(type) {
 	case BrokerRegistered:

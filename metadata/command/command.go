@@ -101,8 +101,7 @@ type NodeRegistered struct{ Node request.Node }
 // NodeUnregistered forgets a member of the quorum. It needs metadata level 2.
 type NodeUnregistered struct{ ID cluster.BrokerID }
 
-// BrokerState changes a registered broker's state. It holds for that broker epoch
-// only.
+// BrokerState changes a registered broker's state. It applies only if Epoch is the broker's current epoch.
 type BrokerState struct {
 	ID           cluster.BrokerID
 	Epoch        cluster.BrokerEpoch
@@ -111,14 +110,14 @@ type BrokerState struct {
 	OfflineDirs  []cluster.DirectoryID
 }
 
-// BrokerUnregistered forgets a broker. It holds for that broker epoch only.
+// BrokerUnregistered removes a broker's registration. It applies only if Epoch is the broker's current epoch.
 type BrokerUnregistered struct {
 	ID    cluster.BrokerID
 	Epoch cluster.BrokerEpoch
 }
 
-// TopicCreated creates a topic. It is visible once Partitions partitions were
-// added, in this command or later ones.
+// TopicCreated creates a topic. The topic becomes visible once PartitionsAdded records, in this
+// command or later ones, have added all its partitions.
 type TopicCreated struct {
 	ID         cluster.TopicID
 	Name       string
@@ -140,8 +139,7 @@ type NewPartition struct {
 	MinISR   int32                 // 0 at metadata level 1
 }
 
-// PartitionsAdded adds the partitions from First on. They are visible once the
-// topic has Total of them.
+// PartitionsAdded adds partitions to a topic, numbered from First. They become visible once the topic has Total partitions.
 type PartitionsAdded struct {
 	Topic      cluster.TopicID
 	First      int32
@@ -149,8 +147,7 @@ type PartitionsAdded struct {
 	Partitions []NewPartition
 }
 
-// PartitionChange changes one partition. Apply refuses it where PartitionEpoch
-// is not one above the current.
+// PartitionChange changes one partition. It is rejected unless PartitionEpoch is the current partition epoch plus one.
 type PartitionChange struct {
 	Partition      int32
 	PartitionEpoch cluster.PartitionEpoch // the epoch after the change
@@ -191,7 +188,7 @@ type DirAssignment struct {
 	Dir       cluster.DirectoryID
 }
 
-// DirsAssigned says where replicas of a broker lie. It changes no epoch.
+// DirsAssigned records which log directories hold a broker's replicas. It does not change any epoch.
 type DirsAssigned struct {
 	Broker      cluster.BrokerID
 	Assignments []DirAssignment
@@ -242,7 +239,7 @@ type GroupConfigsChanged struct {
 // AccessChanged stores and deletes ACLs, SCRAM credentials and client quotas. It needs metadata level 4.
 type AccessChanged struct{ Rows []access.Row }
 
-// TopicHeld sets the recovery hold of a topic, whose creation may be unfinished. It needs metadata level 4.
+// TopicHeld sets the restriction on a topic under recovery, even one that is still being created. It needs metadata level 4.
 type TopicHeld struct {
 	Topic cluster.TopicID
 	Hold  cluster.RecoveryHold

@@ -12,7 +12,7 @@ import (
 // reads. It writes the level that the cluster has finalised.
 const Level cluster.FeatureLevel = 6
 
-// ErrAboveLevel is returned by Encode for a record that the command's level lacks.
+// ErrAboveLevel is returned by Encode for a record that needs a higher metadata level than the command has.
 var ErrAboveLevel = errors.New("record does not belong to the command's level")
 
 // recordVersion is one version of one kind of record.
@@ -45,12 +45,12 @@ var levelByRecordVersion = map[recordVersion]cluster.FeatureLevel{
 	{KindSegmentsSwapped, 2}: 6,
 }
 
-// LevelOf returns the lowest level that can hold a record.
+// LevelOf returns the lowest metadata level at which r can be written.
 func LevelOf(r Record) cluster.FeatureLevel {
 	return max(1, levelByRecordVersion[recordVersion{r.kind(), versionOf(r)}])
 }
 
-// versionOf returns the lowest version that holds all of a record.
+// versionOf returns the lowest record version that can encode all of r's fields.
 func versionOf(r Record) uint64 {
 	extended := false
 	switch r := r.(type) {

@@ -43,7 +43,7 @@ func parseAuthorizer(b *Broker, v values) error {
 	return nil
 }
 
-// authorizerWarnings names the keys that suggest ACLs on a node without an authorizer.
+// authorizerWarnings warns of ACL-related keys that are set although the node has no authorizer.
 func authorizerWarnings(b Broker) (warnings []Warning) {
 	for _, key := range []string{"super.users", "allow.everyone.if.no.acl.found"} {
 		if b.Static[key] != "" && !b.Authorizer {

@@ -83,7 +83,7 @@ func DescribeTopic(l Layers) []Value {
 			b := brokerTable.byName[name]
 			text := b.Default
 			if r.source == SourceDefault && name == k.Synonyms[0] && r.value != nil {
-				text = r.text // the built-in limit of local data depends on the topic
+				text = r.text // the default limit of local retention depends on the topic
 			}
 			if b.HasDefault {
 				v.Synonyms = append(v.Synonyms, Synonym{Name: name, Value: text, Source: SourceDefault})
@@ -206,7 +206,7 @@ func brokerDefault(k Key, l Layers) brokerDefaultValue {
 	return brokerDefaultValue{k.Default, k.HasDefault}
 }
 
-// DescribeCluster lists the overrides of all brokers.
+// DescribeCluster lists the dynamic configs that are set as cluster-wide broker defaults.
 func DescribeCluster(overrides map[string]string) []Value {
 	var out []Value
 	for _, name := range slices.Sorted(maps.Keys(overrides)) {

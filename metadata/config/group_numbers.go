@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// boundedKey is a numeric key of a group, with the broker's keys of its bounds, if any.
-// The names lack their prefixes, such as "share." and "group.share.".
+// boundedKey names a numeric group config, and the broker configs that set its minimum and maximum, if any. The names omit
+// prefixes such as "share." and "group.share.".
 type boundedKey struct{ key, low, high string }
 
 func bounded(key string) boundedKey { return boundedKey{key, "min." + key, "max." + key} }
@@ -16,7 +16,7 @@ type kindNumbers []kindNumber
 
 type kindNumber struct {
 	boundedKey
-	// prefix begins the group's key. groupKey and brokerKey are whole names.
+	// prefix is the group type's key prefix, such as "share.". groupKey and brokerKey are full config names.
 	prefix, groupKey, brokerKey string
 	value, lowest, highest      int64
 }
@@ -44,7 +44,7 @@ func (ns kindNumbers) find(key string) kindNumber {
 	return kindNumber{}
 }
 
-// of returns a group's value, before any bounds.
+// of returns a group's value of this config, not yet clamped to the broker's minimum and maximum.
 func (n kindNumber) of(overrides map[string]string, dynamic Layers) int64 {
 	if own, ok := groupValue(n.groupKey, overrides).(int64); ok {
 		return own

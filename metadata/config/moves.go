@@ -62,7 +62,7 @@ func (b *Broker) CheckCordons(value string) error {
 	return nil
 }
 
-// sameDirectory lets an absolute path, as DescribeLogDirs gives it, stand for a relative one.
+// sameDirectory reports whether a and b name the same directory, even if only one is absolute, as in DescribeLogDirs.
 func sameDirectory(a, b string) bool {
 	absA, errA := filepath.Abs(a)
 	absB, errB := filepath.Abs(b)

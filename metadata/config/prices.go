@@ -57,8 +57,7 @@ func (v values) prices() Prices {
 // DefaultPrices returns the prices of a broker that sets none.
 func DefaultPrices() Prices { return values{}.prices() }
 
-// Set takes one line of a price table. It skips the other keys of a broker, so a
-// whole server configuration is a valid table.
+// Set applies one key of a price file. It ignores other broker keys, so a whole server configuration is a valid price file.
 func (p Prices) Set(key, value string) error {
 	k, known := BrokerKey(key)
 	if !known {

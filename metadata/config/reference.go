@@ -99,8 +99,8 @@ func formatAsCode(names []string) string {
 
 func typeLabel(t Type) string { return strings.ToLower(t.String()) }
 
-// updateModeLabel states whether AlterConfigs can change a key that has an effect. The
-// per-broker ones, except for the cordon, describe listeners and accept only their current value.
+// updateModeLabel describes whether AlterConfigs can change an implemented key. Per-broker keys other than cordoned.log.dirs
+// describe listeners, and accept only their current value.
 func updateModeLabel(k Key) string {
 	switch {
 	case k.NextStart:

@@ -157,8 +157,8 @@ func parseSASL(b *Broker, v values) error {
 	return nil
 }
 
-// loginWarnings names the login keys of a node without a SASL listener. Container
-// images and templates set such keys whether or not security is on.
+// loginWarnings warns of SASL keys on a node without a SASL listener. They are not errors, because container images and
+// templates set them whether or not security is on.
 func loginWarnings(b Broker) (warnings []Warning) {
 	for _, name := range slices.Sorted(maps.Keys(b.Static)) {
 		if len(b.SASL.Listeners) == 0 && isLoginKey(name) && b.Static[name] != "" && b.Static[name] != brokerKeyOrUnknown(name).Default {

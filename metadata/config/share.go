@@ -86,8 +86,8 @@ func (s ShareGroups) check(overrides map[string]string) error {
 	return s.numbers.check("", overrides)
 }
 
-// Effective applies a group's overrides to the broker's defaults, of which dynamic may
-// change some. It clamps each number to the broker's bounds.
+// Effective returns a share group's config: its overrides on top of the broker's static and dynamic defaults. It clamps each
+// number to the broker's bounds.
 func (s ShareGroups) Effective(overrides map[string]string, dynamic Layers) ShareGroup {
 	number := func(key string) int64 { return s.numbers.effective(key, overrides, dynamic) }
 	g := ShareGroup{

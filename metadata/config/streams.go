@@ -68,8 +68,8 @@ func parseStreamsGroups(b *Broker, v values) error {
 	return b.Groups.Streams.numbers.check("group.", nil)
 }
 
-// Effective applies a group's overrides to the broker's defaults, of which dynamic may
-// change one. It clamps each number to the broker's bounds.
+// Effective returns a Streams group's config: its overrides on top of the broker's static and dynamic defaults. It clamps each
+// number to the broker's bounds.
 func (s StreamsGroups) Effective(overrides map[string]string, dynamic Layers) StreamsGroup {
 	number := func(key string) int64 { return s.numbers.effective(key, overrides, dynamic) }
 	g := StreamsGroup{

@@ -16,7 +16,7 @@ const defaultEngineFactory = "org.apache.kafka.common.security.ssl.DefaultSslEng
 
 func perListener(k Key) Key { k.Dynamic = PerListener; return k }
 
-// tlsKeys returns the ssl.* keys. They have no rules, because any value is accepted while no listener has TLS.
+// tlsKeys returns the ssl.* keys. They have no validation rules, because any value is accepted while no listener has TLS.
 func tlsKeys() []Key {
 	const formats = "JKS, PKCS12 or PEM. The content decides among them, and any other type is refused."
 	const noJava = "TLS is Go's, without Java's providers and algorithms"
@@ -147,8 +147,8 @@ func parseTLSListeners(b *Broker, v values) error {
 	if len(b.TLS) > 0 || b.Secured() {
 		return nil
 	}
-	// Images and templates set these keys whether or not TLS is on. Without listeners, or
-	// with a demand for certificates, the secure listener was probably forgotten.
+	// Container images and templates set ssl.* keys even if TLS is off, so they are normally tolerated. But if listeners is
+	// unset or client certificates are demanded, the TLS listener was probably forgotten.
 	for _, name := range nonDefaultTLSKeys(v) {
 		if v["listeners"] == "" || strings.HasSuffix(name, "ssl.client.auth") && strings.EqualFold(v[name], keystore.ClientAuthRequired) {
 			return keyErr(name, "%s is set, but no listener has TLS: add an SSL listener to listeners, or remove the line", name)

@@ -44,8 +44,8 @@ type Topic struct {
 	RetentionTime  time.Duration // retention.ms; Forever for -1
 	RetentionBytes int64         // retention.bytes; Unlimited for -1
 
-	// LocalRetentionTime and LocalRetentionBytes apply to tiered topics. They never
-	// exceed the total retention, which also replaces -2.
+	// LocalRetentionTime and LocalRetentionBytes apply to tiered topics. They are capped at the total retention, and equal it
+	// if configured as -2.
 	LocalRetentionTime  time.Duration
 	LocalRetentionBytes int64
 
@@ -60,7 +60,7 @@ type Topic struct {
 	// the segment waits until local retention is due.
 	TierCopyLag      time.Duration // remote.copy.lag.ms; Forever for -1
 	TierCopyLagBytes int64         // remote.copy.lag.bytes; -1 turns the trigger off
-	// TierCopyMaxLag bounds the age of a decided record that is not in the store.
+	// TierCopyMaxLag bounds how long a record below the last stable offset may wait for its upload to the object store.
 	TierCopyMaxLag time.Duration // remote.copy.max.lag.ms; Forever for -1
 
 	// Bucket says that write.path is bucket. Only the topic itself sets it, so all brokers agree.
@@ -103,8 +103,7 @@ type Topic struct {
 	VerifyTransactions bool
 }
 
-// MinISR is how many in-sync replicas acks=all needs in a partition of that
-// many replicas: never more than there are. In a cluster image.Partition.MinISR
+// MinISR returns min.insync.replicas, capped at the partition's number of replicas. In a cluster, image.Partition.MinISR
 // applies instead.
 func (t Topic) MinISR(replicas int) int { return min(int(t.MinInsyncReplicas), replicas) }
 
@@ -236,8 +235,8 @@ func duration(ms int64) time.Duration {
 	return time.Duration(ms) * time.Millisecond
 }
 
-// EffectiveTopic combines the levels. Values that do not parse (they were
-// refused on their way in) count as absent.
+// EffectiveTopic resolves a topic's config from its overrides and the broker defaults. Values that do not parse, which
+// validation normally rejects, count as unset.
 func EffectiveTopic(l Layers) Topic {
 	t := Topic{
 		CleanupPolicy:     cleanupPolicyOf(l),

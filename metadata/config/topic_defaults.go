@@ -7,14 +7,14 @@ import (
 	"strandline/internal/cluster"
 )
 
-// fullReplication is the replication factor that defaults aim at.
+// fullReplication is the default replication factor once the cluster is large enough.
 const fullReplication = 3
 
 // votersDefault is the entry of SharedDefaults that holds the number of configured voters.
 const votersDefault = "voters"
 
-// ReplicaLimitDefault is the entry of SharedDefaults that holds a broker's replica limit. Older releases
-// keep it there without knowing it. It is not a config key, since each broker has its own value.
+// ReplicaLimitDefault is the entry of SharedDefaults that holds how many replicas a broker may host. Older releases preserve
+// the entry without interpreting it. It is not a config key, since each broker has its own value.
 const ReplicaLimitDefault = "replica-limit"
 
 // leaderBalanceKeys returns the broker keys that move leaders back to preferred replicas.
@@ -66,7 +66,7 @@ type TopicDefaults struct {
 	offsetsReplication, transactionsReplication int
 }
 
-// InternalReplication returns the factor that an internal topic grows to.
+// InternalReplication returns the replication factor that an internal topic is raised to as brokers join.
 func (d TopicDefaults) InternalReplication(topic string) int {
 	if topic == cluster.TransactionsTopic {
 		return d.transactionsReplication
@@ -74,8 +74,8 @@ func (d TopicDefaults) InternalReplication(topic string) int {
 	return d.offsetsReplication
 }
 
-// TopicDefaults returns the defaults in force. static is b.Static with the brokers'
-// shared defaults laid over it.
+// TopicDefaults returns the effective defaults for new topics. static is b.Static, overridden by the SharedDefaults that the
+// brokers have registered.
 func (b *Broker) TopicDefaults(static map[string]string) TopicDefaults {
 	v := values(static)
 	voters, _ := strconv.Atoi(static[votersDefault])

@@ -61,8 +61,8 @@ func (c *Controller) changeAccess(r request.ChangeAccess) (request.Result, error
 	return result, c.propose(slices.Concat(c.img.ExcludeFromRecovery(revoked...), c.decoySeedRecords(after), records))
 }
 
-// effectiveRows keeps the last row of each key, if it changes the tables. Rows that take
-// rights away come first, so that a request that ends half way grants nothing unintended.
+// effectiveRows returns the last row for each key, omitting rows that change nothing. Rows that revoke
+// permissions are sorted first, so that a partly applied request never grants unintended access.
 func effectiveRows(tables access.Tables, wanted []access.Row) []access.Row {
 	last := make(map[string]int, len(wanted))
 	for n, row := range wanted {

@@ -174,7 +174,7 @@ func (c *Controller) othersActive(id cluster.BrokerID) bool {
 	return slices.ContainsFunc(c.img.Brokers(), func(b *image.Broker) bool { return b.ID != id && b.Active() })
 }
 
-// setBroker records a broker's new state where it differs.
+// setBroker proposes a record with the broker's new state, unless the state is unchanged.
 func (c *Controller) setBroker(old *image.Broker, want image.Broker) error {
 	if old.Fenced == want.Fenced && old.ShuttingDown == want.ShuttingDown && slices.Equal(old.OfflineDirs, want.OfflineDirs) {
 		return nil

@@ -11,8 +11,8 @@ import (
 	"strandline/metadata/request"
 )
 
-// withWritePath returns the overrides of a new topic, with the brokers' log.write.path
-// among them. That default applies only where write.path=bucket would be accepted.
+// withWritePath returns a new topic's config overrides, adding write.path from the broker default
+// log.write.path. The default is applied only if the topic is allowed to have write.path=bucket.
 func (c *Controller) withWritePath(nt request.NewTopic, internal bool) map[string]string {
 	overrides := map[string]string{}
 	if c.defaults().Bucket && c.checkMayUseBucket(nt.Name, internal, nt.NoTier) == nil {
@@ -27,7 +27,7 @@ func (c *Controller) withWritePath(nt request.NewTopic, internal bool) map[strin
 	return overrides
 }
 
-// storedValue returns a value as it is stored. Brokers compare write.path without parsing it.
+// storedValue normalizes a config value for storage, because brokers compare write.path as a plain string.
 func storedValue(key, value string) string {
 	if key == config.WritePathKey {
 		return strings.TrimSpace(value)
@@ -39,7 +39,7 @@ func usesBucket(overrides map[string]string) bool {
 	return overrides[config.WritePathKey] == config.WritePathBucket
 }
 
-// checkMayUseBucket refuses a topic that cannot become a bucket topic. whyNoStore, if set,
+// checkMayUseBucket returns an error if the topic may not have write.path=bucket. whyNoStore, if set,
 // says why there is no usable object store.
 func (c *Controller) checkMayUseBucket(name string, internal bool, whyNoStore string) error {
 	if internal {
@@ -54,8 +54,8 @@ func (c *Controller) checkMayUseBucket(name string, internal bool, whyNoStore st
 	return nil
 }
 
-// switchWritePath returns the records that must follow a topic's new overrides. In a
-// cluster, write.path decides the leaders that clients are told, so every leader epoch rises (B8).
+// switchWritePath returns the extra records needed when a topic's write.path changes. In a multi-node cluster
+// they bump every leader epoch, because write.path affects which leaders are advertised to clients (B8).
 func (c *Controller) switchWritePath(t *image.Topic, overrides map[string]string, whyNoStore string) ([]command.Record, error) {
 	if usesBucket(overrides) && !t.Bucket() {
 		if err := c.checkMayUseBucket(t.Name, t.Internal, whyNoStore); err != nil {
@@ -72,8 +72,8 @@ func (c *Controller) switchWritePath(t *image.Topic, overrides map[string]string
 	return pack.records(), nil
 }
 
-// raiseLevelForBucketTopics raises the level to image.BucketLevel if the records make a bucket
-// topic, or names the nodes that lack that level.
+// raiseLevelForBucketTopics raises the metadata level to image.BucketLevel if any record sets
+// write.path=bucket. If some nodes do not support that level, it returns an error that lists them.
 func (c *Controller) raiseLevelForBucketTopics(records []command.Record) error {
 	if !slices.ContainsFunc(records, makesBucketTopic) {
 		return nil

@@ -85,9 +85,8 @@ func (p *changeSet) propose() error {
 	return p.c.propose(append(p.pack.records(), p.throttleRemovalRecords()...))
 }
 
-// reconcile proposes every change that partitions need because of the state of
-// brokers, as far as one call may go. The work follows from the image alone, so a
-// new controller goes on where the last one stopped.
+// reconcile proposes the partition changes, such as elections, that the brokers' current states require, up to a size
+// limit per call. It depends only on the metadata image, so a new controller resumes where the previous one stopped.
 func (c *Controller) reconcile() {
 	if !c.dirty {
 		return
@@ -118,8 +117,8 @@ func (c *Controller) reconcile() {
 	c.dirty = set.propose() != nil || more
 }
 
-// finishReconcile finishes the reconciliation. A request calls it before it overwrites facts
-// that partitions may not reflect yet, such as an unclean stop or a replaced disk.
+// finishReconcile proposes all outstanding partition changes. Call it before overwriting broker state
+// that the partitions may not reflect yet, such as an unclean shutdown or a replaced disk.
 func (c *Controller) finishReconcile() error {
 	for c.dirty && c.img.Clustered() {
 		before := c.sequence

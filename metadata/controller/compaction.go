@@ -10,12 +10,12 @@ import (
 	"strandline/metadata/request"
 )
 
-// tierCompacted returns config.Topic.TierCompacted, which no broker's setting affects.
+// tierCompacted reports whether a topic with these configs is compacted in the object store. Broker settings do not matter.
 func tierCompacted(overrides map[string]string, tieredByDefault bool) bool {
 	return config.EffectiveTopic(config.Layers{Topic: overrides, TieredByDefault: tieredByDefault}).TierCompacted
 }
 
-// compactsInTier reports whether a record leaves a topic compacted in the tier.
+// compactsInTier reports whether, after rec is applied, its topic is compacted in the object store.
 func (c *Controller) compactsInTier(rec command.Record) bool {
 	switch rec := rec.(type) {
 	case command.TopicCreated:
@@ -37,7 +37,7 @@ func (c *Controller) compactsInTier(rec command.Record) bool {
 	return false
 }
 
-// checkMayCompactInTier refuses a topic whose compacted log cannot be in the tier.
+// checkMayCompactInTier returns an error if the topic may not be both compacted and tiered.
 func (c *Controller) checkMayCompactInTier(name string, internal bool) error {
 	if internal {
 		return request.Refuse(request.ErrInvalidConfig, "The internal topic %s cannot be tiered.", name)
@@ -61,7 +61,7 @@ func (c *Controller) checkStaysTiered(t *image.Topic, overrides map[string]strin
 		if err != nil {
 			return err
 		}
-		// An import that replaces earlier objects may find replicas that had freed their disks.
+		// If the import replaces earlier remote segments, replicas may already have deleted their local copies.
 		for _, id := range t.Partitions[n].Replicas {
 			if local, known := starts.inSyncStart(tp, t.Partitions[n], id); known && remote.summary.Importing() && local > remote.summary.LogStart {
 				return request.Refuse(request.ErrInvalidConfig, "The import of the compacted topic %s cannot be cancelled: broker %d lacks "+

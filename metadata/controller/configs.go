@@ -170,9 +170,8 @@ func wrapConfigError(kind error, err error) error {
 	return request.Refuse(kind, "%v", err)
 }
 
-// clearELR clears a topic's eligible leader replicas, because eligibility depends
-// on min.insync.replicas. In a cluster, each partition changes its MinISR and its ELR
-// together instead.
+// clearELR clears a topic's eligible leader replicas (ELR), because eligibility depends on min.insync.replicas.
+// A multi-node cluster does not need this: there, one record updates a partition's MinISR and ELR together.
 func (c *Controller) clearELR(t *image.Topic) []command.Record {
 	if c.img.Clustered() {
 		return nil

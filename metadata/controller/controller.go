@@ -22,8 +22,7 @@ const TickInterval = 100 * time.Millisecond
 type limits struct {
 	recordsBytes int // bounds the records of one command
 	changesBytes int // bounds one PartitionsChanged record, so that records pack well into commands
-	// reconcileBytes bounds the records that one call proposes for unfinished
-	// work. The next call continues.
+	// reconcileBytes limits the size of the partition changes that one call of reconcile proposes. The next call continues.
 	reconcileBytes int
 }
 
@@ -50,8 +49,8 @@ type Config struct {
 	Rand      *rand.Rand             // breaks ties in replica placement; nil: randomly seeded
 	NewID     func() cluster.TopicID // nil: cluster.NewTopicID
 	Logger    *slog.Logger           // nil discards the log
-	// Wall is the clock for the times in records, which may jump. Sessions use the time
-	// that each call is given. Nil uses that for both.
+	// Wall supplies the timestamps in records, and may jump. Broker sessions use the now argument of each
+	// call instead. If Wall is nil, that argument is used for both.
 	Wall func() time.Time
 }
 
@@ -60,8 +59,8 @@ type Config struct {
 type Output struct {
 	// Commands are to be proposed in this order, each on its own.
 	Commands []command.Command
-	// Reply gives the answer once every command is applied, at once where there
-	// are none. It is nil if no request caused the output.
+	// Reply returns the response to the request. Call it after all Commands have been applied. It is nil
+	// if the output was not caused by a request.
 	Reply func(img *image.Image) (request.Result, error)
 	// Plan, if set, plans moves. That can take seconds, so the node calls it on another
 	// goroutine and gives the result to SetPlan. askSizes may return nil.
@@ -148,8 +147,8 @@ func (c *Controller) Stop() {
 // Active reports whether the controller has been started and not stopped.
 func (c *Controller) Active() bool { return c.active }
 
-// Reset drops all in-flight commands. If even ControllerStarted is not committed, it stops
-// the controller, and the node calls Start again if it still leads.
+// Reset drops all in-flight commands. If they include this epoch's ControllerStarted record, it also
+// stops the controller; the node then calls Start again if it is still the Raft leader.
 func (c *Controller) Reset(img *image.Image, now time.Time) {
 	if !c.active {
 		return
@@ -276,8 +275,8 @@ func (c *Controller) Handle(req request.Request, now time.Time) Output {
 	return c.endCallWith(c.handleSegmentRequest(req))
 }
 
-// Tick fences brokers whose session is over, takes partitions from unfit ones, continues
-// unfinished work, balances leaders and moves replicas. The output has no Reply.
+// Tick does the periodic work: it fences brokers whose session has expired, moves leadership off unhealthy
+// brokers, continues pending partition changes, balances leaders and moves replicas. The output has no Reply.
 func (c *Controller) Tick(now time.Time) Output {
 	if !c.active {
 		return Output{}

@@ -64,8 +64,8 @@ func (c *Controller) assignDirs(r request.AssignDirs) (request.Result, error) {
 	return nil, nil
 }
 
-// recordLostReplicas records what a broker's next registration reveals about its replicas,
-// where directory ids would not show it. b is nil for a new broker.
+// recordLostReplicas records which replicas have lost data according to the broker's new registration,
+// in the cases that a changed directory id does not already reveal. b is nil for a new broker.
 func (c *Controller) recordLostReplicas(b *image.Broker, next request.RegisterBroker) error {
 	if err := c.finishReconcile(); err != nil || b == nil || !c.img.Clustered() {
 		return err

@@ -23,7 +23,7 @@ type partitionDraft struct {
 
 	// uncleanly is set if the new leader may lack committed records.
 	uncleanly bool
-	// emptied are replicas whose folder is gone from a directory that is still there.
+	// emptied lists the replicas whose partition folder is missing although their log directory still exists.
 	emptied []cluster.BrokerID
 	// forced raises the partition epoch even if nothing else changes.
 	forced bool
@@ -80,8 +80,8 @@ func (d *partitionDraft) syncedDir(id cluster.BrokerID) cluster.DirectoryID {
 	return d.Dir(id)
 }
 
-// diskReplaced reports whether a replica no longer has the directory in which it was in sync.
-// A lone broker has no followers to harm, and goes on with what it has.
+// diskReplaced reports whether a replica has lost the log directory that it had when it was last in sync. It is false in a
+// single-node cluster, where the broker has no followers to harm and continues with its remaining data.
 func (d *partitionDraft) diskReplaced(id cluster.BrokerID) bool {
 	b := d.set.brokers[id]
 	if b == nil {
@@ -122,8 +122,8 @@ func (d *partitionDraft) replicasByRecency() []cluster.BrokerID {
 	return filter(append(without(all, d.emptied), d.emptied...), d.isReplica)
 }
 
-// recordDirs notes the directories of replicas that have left the ISR. It also forgets
-// the old disk of a replica that is in sync on a new one, because that disk may return.
+// recordDirs records the log directory of each replica that has left the ISR. For a replica that is in
+// sync on a new disk, it clears the old directory id, because the old disk may come back.
 func (d *partitionDraft) recordDirs() {
 	var copies []command.Copy
 	for _, id := range d.outOfSync() {
@@ -151,8 +151,8 @@ func (d *partitionDraft) toChange() (command.PartitionChange, bool) {
 		return command.PartitionChange{}, false
 	}
 	d.PartitionEpoch++
-	// A removed replica deletes its log, so the leader must forget how far it was.
-	// The ISR of a bucket topic decides the leaders that clients are told (B8).
+	// Bump the leader epoch also when a replica is removed: it deletes its log, so the leader must forget its progress. With
+	// write.path=bucket, bump it on ISR changes too, since they affect the leaders advertised to clients (B8).
 	if d.Leader != old.Leader || len(without(old.Replicas, d.Replicas)) > 0 || d.topic.Bucket() && !slices.Equal(d.ISR, old.ISR) {
 		d.LeaderEpoch++
 	}

@@ -26,7 +26,7 @@ func (d *partitionDraft) applyElectionRules() {
 		d.completeReassignment()
 	}
 
-	// Replicas outside the ISR stay complete only while the high watermark stands still.
+	// Replicas outside the ISR stay eligible to lead only while the ISR is too small for the high watermark to advance.
 	need := d.minISR(d.Replication())
 	d.ELR = nil
 	if d.Leader == cluster.NoBroker || len(d.ISR) < need {
@@ -52,9 +52,9 @@ func (d *partitionDraft) eligibleLeaderReplicas() []cluster.BrokerID {
 	})
 }
 
-// lastLeader returns the latest leader before this change, or NoBroker. If its folder is
-// gone, the next most recent replica takes its place. That needs no operator, because a
-// kill just after a topic's creation leaves no folder either.
+// lastLeader returns the most recent leader before this change, or NoBroker. If that replica's
+// partition folder is missing, it returns the next most recent replica. This fallback is automatic,
+// because the folder is also missing when a broker was killed just after the topic's creation.
 func (d *partitionDraft) lastLeader() cluster.BrokerID {
 	last := d.old.Leader
 	if len(d.old.LastKnownELR) > 0 {

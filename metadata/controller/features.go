@@ -38,7 +38,7 @@ func (c *Controller) updateFeatures(r request.UpdateFeatures) error {
 	return c.raiseLevel(level, version)
 }
 
-// raiseLevel raises the metadata level to TransactionsLevel or higher, which locks earlier releases out.
+// raiseLevel raises the metadata level to TransactionsLevel or higher. Releases without that level can then no longer run.
 func (c *Controller) raiseLevel(level, transactionVersion cluster.FeatureLevel) error {
 	if level <= c.img.Level() {
 		return nil
@@ -60,8 +60,8 @@ func (c *Controller) raiseLevel(level, transactionVersion cluster.FeatureLevel) 
 	return nil
 }
 
-// raiseTierLevel raises the level to image.CompactionLevel or image.RepairLevel, or names the
-// nodes that lack it.
+// raiseTierLevel raises the metadata level to image.CompactionLevel or image.RepairLevel. If some
+// nodes do not support the level, it returns an error that lists them.
 func (c *Controller) raiseTierLevel(level cluster.FeatureLevel) error {
 	why := c.img.CompactionUnsupportedReason()
 	if level == image.RepairLevel {
@@ -108,8 +108,8 @@ func (c *Controller) featureUpdateRefusal(u request.FeatureUpdate, now cluster.F
 	return ""
 }
 
-// levelRefusal returns why the metadata level cannot change to want, or "". Only a join
-// may set image.ClusterLevel, because the directories must be marked first.
+// levelRefusal returns why the metadata level cannot change to want, or "" if it can. image.ClusterLevel can be
+// set only by a node's join, because the directories must first be converted to the cluster format.
 func (c *Controller) levelRefusal(want, now cluster.FeatureLevel) string {
 	switch {
 	case want < now:

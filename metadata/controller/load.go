@@ -44,7 +44,7 @@ func (l *replicaLoad) capacity() placement.Capacity {
 	return l.counted
 }
 
-// reserveReplicas counts new replicas on brokers that are chosen already, or refuses them all (N13).
+// reserveReplicas counts one new replica against each broker's replica limit. If any does not fit, it reserves none (N13).
 func (l *replicaLoad) reserveReplicas(topic string, brokers []cluster.BrokerID) error {
 	if len(brokers) == 0 {
 		return nil
@@ -67,8 +67,7 @@ func (l *replicaLoad) planner() *placement.Planner {
 	return l.planned
 }
 
-// pickDir chooses the broker's log directory with the fewest replicas. It takes a cordoned
-// one only if no other works.
+// pickDir returns the broker's log directory with the fewest replicas. It picks a cordoned one only if no other is online.
 func (l *replicaLoad) pickDir(b *image.Broker) cluster.DirectoryID {
 	usable := slices.DeleteFunc(slices.Clone(b.LogDirs), func(d cluster.DirectoryID) bool {
 		return slices.Contains(b.OfflineDirs, d)

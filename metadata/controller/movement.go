@@ -87,8 +87,8 @@ func (c *Controller) setMovement(m request.Movement, changes []command.Record) e
 	return c.appendCommand(c.sequence+1, append(changes, command.MovementSet{Movement: m}))
 }
 
-// recordCordonedDirs records the cordoned directories that a broker reports. They have no effect until
-// every node supports the level.
+// recordCordonedDirs stores the cordoned log directories that a broker reports. They are ignored until
+// every node supports image.MovementLevel.
 func (c *Controller) recordCordonedDirs(b *image.Broker, dirs []cluster.DirectoryID) error {
 	changed := slices.ContainsFunc(b.LogDirs, func(dir cluster.DirectoryID) bool { return slices.Contains(dirs, dir) != c.img.Cordoned(dir) })
 	if !changed || c.img.MovementUnsupportedReason() != "" {

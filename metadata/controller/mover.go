@@ -13,8 +13,7 @@ import (
 )
 
 const (
-	// downBrokerTimeout is how long moves wait for a broker that is down. A restart then
-	// changes no plan.
+	// downBrokerTimeout is how long replica moves wait for a broker that is down, so that a restart does not cause replanning.
 	downBrokerTimeout = 30 * time.Second
 	// replanEvery is the pause between plans that find nothing to move.
 	replanEvery = time.Second
@@ -59,7 +58,7 @@ type Plan struct {
 	idle bool
 }
 
-// discardPlan drops the plan after a change of the goal.
+// discardPlan discards the planned replica moves after a rebalance or drain has changed.
 func (v *moverState) discardPlan(sizes request.Sizes) {
 	v.plan, v.pendingPlan, v.sizes = nil, nil, sizes
 	for id, o := range v.down {
@@ -163,7 +162,7 @@ func (c *Controller) brokersTakingReplicas() (ids []cluster.BrokerID) {
 	return ids
 }
 
-// replan requests a new plan if the brokers have changed, or if the last one is used up or lacks sizes.
+// replan requests a new plan of replica moves if the brokers have changed, or the last plan is exhausted or lacks sizes.
 func (c *Controller) replan(m request.Movement, leaving []cluster.BrokerID) {
 	v, members := &c.mover, moves.Members(c.img, leaving)
 	if p := v.plan; p != nil && (p.rebalancing != m.Rebalancing || !slices.Equal(p.members, members)) {

@@ -82,7 +82,7 @@ func (s *moveStep) countCopies(d *partitionDraft) {
 	}
 }
 
-// copyWeight returns how many small partitions a copy counts as. Without sizes none is small.
+// copyWeight returns the cost of copying a partition, where a small partition costs 1. If sizes are unknown, all count as large.
 func (s *moveStep) copyWeight(tp cluster.TopicPartition) int {
 	if sizes := s.c.mover.sizes; sizes != nil && sizes[tp] < smallPartitionBytes {
 		return 1
@@ -90,8 +90,8 @@ func (s *moveStep) copyWeight(tp cluster.TopicPartition) int {
 	return smallPartitionsPerCopy
 }
 
-// stillWanted reports whether a move still serves the goal. A new controller does not know for
-// how long a broker has been gone, and lets its replacement go on.
+// stillWanted reports whether a running move is still needed by a rebalance or drain. A new controller cannot
+// tell how long a broker has been down, so it keeps the moves that replace that broker's replicas.
 func (s *moveStep) stillWanted(d *partitionDraft) bool {
 	return s.Rebalancing || slices.ContainsFunc(d.Removing, func(id cluster.BrokerID) bool {
 		return slices.Contains(s.leaving, id) || s.replacing && !d.available(id)
@@ -105,7 +105,7 @@ func (s *moveStep) cannotComplete(d *partitionDraft) bool {
 	})
 }
 
-// cancelMove cancels a move, unless an added replica stands in for one that is out of sync.
+// cancelMove cancels a move, unless a newly added replica is needed because an original replica is out of sync.
 func (d *partitionDraft) cancelMove(from []cluster.BrokerID) bool {
 	counted := len(without(d.Adding, union(d.ISR, d.ELR, d.LastKnownELR))) < len(d.Adding)
 	if counted && len(without(d.Replicas, union(d.Adding, d.ISR))) > 0 || d.cancelReassignment() != nil {

@@ -7,14 +7,13 @@ import (
 	"strandline/metadata/request"
 )
 
-// topicNameMax is the longest topic name.
 const topicNameMax = 249
 
 // clusterMetadataTopic is Kafka's name for its own metadata log: no client may
 // have a topic of that name.
 const clusterMetadataTopic = "__cluster_metadata"
 
-// ValidateTopicName refuses a name that no topic can have, with Kafka's words.
+// ValidateTopicName returns an error, with Kafka's message, if name is not a legal topic name.
 func ValidateTopicName(name string) error {
 	bad := func(why string) error {
 		return request.Refuse(request.ErrInvalidTopicName, "Topic name is invalid: %s", why)

@@ -11,8 +11,8 @@ import (
 	"strandline/metadata/request"
 )
 
-// registerNode records a member of the quorum. The first node raises the metadata level.
-// Broker registrations from level 1 do not prevent that, since they can only be this node's.
+// registerNode registers a member of the metadata quorum. The first registration raises the metadata level.
+// Brokers registered at level 1 do not block that, because at level 1 this node is the only broker.
 func (c *Controller) registerNode(n request.Node) error {
 	n.Roles = slices.Clone(n.Roles)
 	record := command.NodeRegistered{Node: n}
@@ -39,7 +39,7 @@ func (c *Controller) registerNode(n request.Node) error {
 	return nil
 }
 
-// levelFor returns the level of a command: the finalised one, or the one that it finalises.
+// levelFor returns the metadata level at which to encode the records: the level that they set, or else the current one.
 func (c *Controller) levelFor(records []command.Record) cluster.FeatureLevel {
 	level := c.img.Level()
 	for _, r := range records {

@@ -116,7 +116,7 @@ func (d *partitionDraft) completeReassignment() {
 	d.setReplicas(target)
 	d.Adding, d.Removing = nil, nil
 	if grown {
-		d.electPreferred() // or the first broker would coordinate every group
+		d.electPreferred() // otherwise the first broker would coordinate every group
 	}
 }
 

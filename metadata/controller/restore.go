@@ -67,7 +67,7 @@ func (c *Controller) raiseCounters(r request.RaiseCounters) error {
 	return c.propose(records)
 }
 
-// restoreSegments announces and publishes each segment as an upload would.
+// restoreSegments adds segments found in the object store to the catalog, using the same events as a normal upload.
 func (c *Controller) restoreSegments(r request.RestoreSegments) error {
 	t, p, ok := c.img.Partition(r.Partition)
 	if !ok {
@@ -103,8 +103,7 @@ func (c *Controller) restoreSegments(r request.RestoreSegments) error {
 	return nil
 }
 
-// restoreCompacted restores segments with the records of level 4, which compacted
-// partitions need.
+// restoreCompacted restores the remote segments of a compacted partition, using records that need metadata level 4.
 func (c *Controller) restoreCompacted(r request.RestoreSegments, epoch cluster.LeaderEpoch) error {
 	remote, err := c.overlayOf(r.Partition)
 	if err != nil {
@@ -147,8 +146,8 @@ func retirementEvents(reset catalog.ResetEvent, remote *catalogOverlay, objects 
 	return events, nil
 }
 
-// removeUploadIntent removes the intent of an upload that turned out to be complete. The
-// catalog keeps an intent until its deadline, so the command is dated to that time.
+// removeUploadIntent removes the catalog entry of a started upload whose object turned out to be complete. The
+// catalog refuses that before the upload's deadline, so the command uses the deadline as its timestamp.
 func (c *Controller) removeUploadIntent(tp cluster.TopicPartition, epoch cluster.LeaderEpoch, s catalog.Segment) error {
 	now := c.wall
 	defer func() { c.wall = now }()

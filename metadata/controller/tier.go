@@ -11,7 +11,7 @@ import (
 	"strandline/metadata/request"
 )
 
-// checkTierIsOn refuses a topic that would become tiered while the tier is off.
+// checkTierIsOn returns an error if a topic would enable tiering while tiered storage is unavailable.
 func checkTierIsOn(whyOff string, l config.Layers, wasTiered bool) error {
 	if whyOff == "" || wasTiered || !config.EffectiveTopic(l).Tiered {
 		return nil
@@ -19,7 +19,7 @@ func checkTierIsOn(whyOff string, l config.Layers, wasTiered bool) error {
 	return request.Refuse(request.ErrInvalidConfig, "remote.storage.enable cannot be true: %s.", whyOff)
 }
 
-// switchTier returns the changes of the catalog that must precede a topic's new overrides.
+// switchTier returns the catalog records to propose before a config change that enables or disables a topic's tiering.
 func (c *Controller) switchTier(t *image.Topic, overrides map[string]string, starts localStarts) ([]command.Record, error) {
 	was, now := c.settings(t.Configs, t), c.settings(overrides, t)
 	imports := !was.Tiered && now.Tiered && (was.CleanupPolicy.Compact() || now.CleanupPolicy.Compact())
@@ -67,9 +67,9 @@ func (s localStarts) inSyncStart(tp cluster.TopicPartition, p *image.Partition, 
 	return start, reported && slices.Contains(p.ISR, id)
 }
 
-// switchTierOff returns the event that deletes remote data for remote.log.delete.on.disable, or nil.
-// The log then starts at the first record that any replica has on disk, and not below the floor.
-// This is decided only here, so no later election can delete more. An import is only cancelled.
+// switchTierOff returns the event that deletes remote data for remote.log.delete.on.disable, or nil. The new log
+// start is the lowest offset that any replica has on disk, but at least Summary.Floor. It is fixed here, so a
+// later election cannot delete more. If an import is running, the event only cancels it.
 func switchTierOff(t *image.Topic, tp cluster.TopicPartition, remote *catalogOverlay, starts localStarts) (catalog.Event, error) {
 	p, sum := t.Partitions[tp.Partition], remote.summary
 	if sum.Importing() {
@@ -92,8 +92,8 @@ func switchTierOff(t *image.Topic, tp cluster.TopicPartition, remote *catalogOve
 	return catalog.LogStartEvent{LeaderEpoch: p.LeaderEpoch, Offset: start, BatchBase: start}, nil
 }
 
-// requireImportEvent returns the event after which a partition's leader must import its log.
-// That discards the objects of an earlier tier, so no replica may still need them.
+// requireImportEvent returns the event that makes a partition's leader upload its compacted log. This discards
+// the remote segments from an earlier period of tiering, so it is allowed only if no replica still needs them.
 func requireImportEvent(t *image.Topic, tp cluster.TopicPartition, remote *catalogOverlay, starts localStarts) (catalog.Event, error) {
 	p, sum := t.Partitions[tp.Partition], remote.summary.Readable()
 	for _, id := range p.Replicas {

@@ -82,7 +82,7 @@ func (c *Controller) partitionCount(nt request.NewTopic) int32 {
 	return max(0, nt.Partitions)
 }
 
-// createTopic checks one topic, in Kafka's order, and gives its records.
+// createTopic validates one new topic, with checks in the same order as Kafka's, and returns the records that create it.
 func (c *Controller) createTopic(
 	nt request.NewTopic, out *request.CreatedTopic, load *replicaLoad, unified map[string]string,
 ) []command.Record {
@@ -133,7 +133,7 @@ func (c *Controller) createTopic(
 	return append([]command.Record{created}, partitionRecords(created.ID, 0, c.withMinISR(parts, nt.Configs))...)
 }
 
-// partitionRecords adds partitions from first on, in records that fit commands.
+// partitionRecords returns the records that add parts, numbered from first. Each record is small enough for one command.
 func partitionRecords(id cluster.TopicID, first int32, parts []command.NewPartition) []command.Record {
 	var records []command.Record
 	total := first + int32(len(parts))

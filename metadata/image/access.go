@@ -47,7 +47,7 @@ func accessEntry(r access.Row) Entry {
 	return Entry{Key: append([]byte{accessKey}, r.Key...), Value: append([]byte{entryVersion}, r.Value...)}
 }
 
-// accessEntries gives each key its last state only, because puts and deletes have no order.
+// accessEntries adds the changed ACLs, credentials and quotas. Only each key's last change is kept, as put and del are unordered.
 func (d *Delta) accessEntries(put []Entry, del [][]byte) ([]Entry, [][]byte) {
 	for _, r := range d.Access {
 		if r = d.To.access.StoredRow(r); r.Value != "" {

@@ -33,7 +33,7 @@ func refuse(format string, args ...any) error {
 	return &RefusedError{Reason: fmt.Sprintf(format, args...)}
 }
 
-// SkipEntry gives the image after an entry that changes nothing.
+// SkipEntry returns the image with only its Raft index advanced, for an entry that changes nothing.
 func (i *Image) SkipEntry(index uint64) *Image {
 	n := *i
 	n.meta.Index = index

@@ -5,8 +5,8 @@ import (
 	"strandline/metadata/config"
 )
 
-// BucketLevel is the level of VersionFeature from which brokers forward writes and send
-// references to each other. The first bucket topic raises the level.
+// BucketLevel is the metadata level that topics with write.path=bucket need: from it on, brokers forward writes
+// and send object references to each other. The first such topic raises the cluster to this level.
 const BucketLevel cluster.FeatureLevel = 5
 
 // BucketUnsupportedReason says why no topic can have write.path=bucket yet, or "".

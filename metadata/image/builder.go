@@ -21,7 +21,7 @@ func (b *builder) insert(t *Topic) {
 	b.id.Insert(t.ID[:], t)
 }
 
-// topic finds a topic as the command has left it so far.
+// topic looks up a topic by id, including the changes that the current command has made so far.
 func (b *builder) topic(id cluster.TopicID) *Topic {
 	if t, ok := b.touched[id]; ok {
 		return t.now

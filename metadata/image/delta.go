@@ -38,7 +38,7 @@ type TopicChange struct {
 	Configs bool
 }
 
-// Topic is New, or Old where it was deleted.
+// Topic returns New, or Old if the topic was deleted.
 func (c TopicChange) Topic() *Topic {
 	if c.New != nil {
 		return c.New
@@ -52,7 +52,7 @@ func (c TopicChange) id() []byte { return c.Topic().ID[:] }
 // broker.
 type BrokerChange struct{ Old, New *Broker }
 
-// Empty tells whether nothing differs but the index.
+// Empty reports whether the two images are equal apart from their Raft index.
 func (d *Delta) Empty() bool {
 	return len(d.Topics) == 0 && len(d.Brokers) == 0 && len(d.Configs) == 0 && len(d.Groups) == 0 && len(d.Access) == 0 && !d.Meta
 }

@@ -23,10 +23,9 @@ func (i *Image) FeatureLevel(name string) cluster.FeatureLevel {
 	return FeatureLevelIn(i.meta.Features, name)
 }
 
-// SetFeature returns the record that sets any feature but VersionFeature and
-// TransactionFeature. For ShareFeature and StreamsFeature it holds the distance from the
-// default. That is never positive, so earlier builds read the feature as off, and an
-// upgraded cluster has it on without a change.
+// SetFeature returns the record that sets a feature's level. Do not use it for VersionFeature or TransactionFeature.
+// ShareFeature and StreamsFeature are stored as the level minus the default level. That value is never positive, so older
+// builds see the feature as disabled, while an upgraded cluster gets the default without writing a record.
 func SetFeature(name string, level cluster.FeatureLevel) command.Record {
 	return command.FeatureSet{Name: name, Level: level - groupKindLevels[name]}
 }

@@ -61,9 +61,8 @@ type Topic struct {
 	ID         cluster.TopicID
 	Partitions []*Partition // by partition number
 	Configs    map[string]string
-	// TieredByDefault was frozen when the topic was created; Tiered is the
-	// effective value: the topic's own remote.storage.enable, else
-	// TieredByDefault.
+	// TieredByDefault is the default of remote.storage.enable, fixed when the topic was created. Tiered is
+	// the effective value: the topic's own setting if it has one, or else TieredByDefault.
 	TieredByDefault bool
 	Tiered          bool
 	Internal        bool
@@ -99,8 +98,8 @@ type Partition struct {
 	// with ISR and ELR, so leader and controller always agree on it. At level 1 it is 0
 	// and the topic's configuration applies.
 	MinISR int32
-	// SameLeaderEpochs counts the latest leader epochs that a bucket topic began without a
-	// change of leader. It is not stored, so it is a lower bound and may differ between nodes.
+	// SameLeaderEpochs counts how often in a row the leader epoch has risen without a change of leader, as it does
+	// with write.path=bucket. It is not persisted, so it is a lower bound and may differ between nodes.
 	SameLeaderEpochs cluster.LeaderEpoch
 }
 

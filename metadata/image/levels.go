@@ -12,8 +12,8 @@ import (
 // the tier. The first such topic or import raises the level; see also UploadsMayOverlap.
 const CompactionLevel cluster.FeatureLevel = 4
 
-// FoundedAtLevel4 marks a cluster whose first release supported level 4. It is stored as a
-// feature of level 0, which every release keeps and none shows.
+// FoundedAtLevel4 marks a cluster that was created by a release that supports metadata level 4. It is
+// stored as a feature with level 0, which all releases preserve but never report.
 const FoundedAtLevel4 = "strandline.founded.at.4"
 
 // UploadsMayOverlap reports whether an upload may start before the previous one is
@@ -38,8 +38,8 @@ func (i *Image) RepairUnsupportedReason() string {
 	return i.levelUnsupportedReason("Repairs of objects need", RepairLevel)
 }
 
-// levelUnsupportedReason names the nodes that lack a level. A node that is down counts with the build
-// that it ran last.
+// levelUnsupportedReason returns a message that lists the nodes that do not support a metadata level,
+// or "". A node that is down is judged by the build that it last ran.
 func (i *Image) levelUnsupportedReason(whatNeeds string, level cluster.FeatureLevel) string {
 	var old []string
 	for _, n := range i.nodes {

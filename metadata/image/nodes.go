@@ -44,9 +44,9 @@ func withoutNode(nodes []request.Node, id cluster.BrokerID) []request.Node {
 	return slices.DeleteFunc(slices.Clone(nodes), func(n request.Node) bool { return n.ID == id })
 }
 
-// WithDefaults lays the topic defaults that the brokers registered over a node's static
-// configuration, so that every node arrives at the same values. Where brokers differ,
-// the highest number counts, and of other values that of the lowest broker id. Read only.
+// WithDefaults returns static, overridden by the topic defaults that the brokers registered, so that
+// all nodes use the same values. If brokers disagree, the highest value wins for numbers, and the
+// lowest broker id wins otherwise. The caller must not modify the result.
 func (i *Image) WithDefaults(static map[string]string) map[string]string {
 	if !i.Clustered() {
 		return static

@@ -17,10 +17,10 @@ import (
 	"strandline/metadata/request"
 )
 
-// Notes are facts that only a recovery needs. They are stored as the configs of broker ids that no
-// broker can have. Every release keeps those and none shows them, so notes need no metadata level.
+// Data that only a recovery needs is stored as the configs of pseudo-brokers with negative ids. All
+// releases preserve such configs and never report them, so this data needs no new metadata level.
 const (
-	// unrecoveredNotesID holds unrecoveredKey and a key for each Exclusion, while there is unrecovered state.
+	// unrecoveredNotesID stores unrecoveredKey and one key per Exclusion while a lost cluster is only partly recovered.
 	unrecoveredNotesID cluster.BrokerID = -10
 	// deletedTopicNotesID has a DeletedTopic in JSON under each topic id.
 	deletedTopicNotesID cluster.BrokerID = -11
@@ -32,7 +32,7 @@ const (
 	// deletedNotesMax bounds the remembered deleted topics, whose whole map each deletion rewrites.
 	deletedNotesMax = 5000
 	noteBytesMax    = 4 << 10
-	// recordBytes leaves room for one more note in a record.
+	// recordBytes is the size at which a record is split. It leaves room for one more config change.
 	recordBytes = command.RecordsMaxBytes / 2
 )
 
@@ -79,8 +79,8 @@ func (m Exclusion) Filter() (f access.Filter, ok bool) {
 // ConfigExclusion excludes a group's config key from a recovery, or a cluster-wide one if group is "".
 func ConfigExclusion(group, key string) Exclusion { return hashExclusion("config", group, key) }
 
-// HasUnrecoveredState reports whether this cluster has recovered chosen topics of a lost cluster,
-// and has neither recovered nor given up that cluster's other state.
+// HasUnrecoveredState reports whether a lost cluster is partly recovered: selected topics have been
+// recovered, and the rest of its state has been neither recovered nor abandoned.
 func (i *Image) HasUnrecoveredState() bool {
 	_, waits := i.configs[unrecoveredNotesID][unrecoveredKey]
 	return waits
@@ -167,8 +167,8 @@ func exclusionsOf(record command.Record) (marks []Exclusion) {
 	return marks
 }
 
-// DeletedTopic has the settings that a tiered topic had at its deletion. No manifest has
-// its replication factor, and the last one may be older than its configs.
+// DeletedTopic holds a tiered topic's settings at its deletion, for a later recovery. The manifests in
+// the object store are not enough: they lack the replication factor, and their configs may be stale.
 type DeletedTopic struct {
 	DeletedMs       int64             `json:"deletedMs"`
 	Replication     int               `json:"replication"`
@@ -236,7 +236,7 @@ func (i *Image) LastSchemaIDRecords(id int) []command.Record {
 	return noteRecords(schemaNotesID, []command.ConfigChange{{Key: schemaIDKey, Value: strconv.Itoa(id)}})
 }
 
-// BrokerConfigsChanged reports whether real broker configs changed, and not only notes for a recovery.
+// BrokerConfigsChanged reports whether the configs of real brokers changed. It ignores pseudo-brokers that store recovery data.
 func (d *Delta) BrokerConfigsChanged() bool {
 	return slices.ContainsFunc(d.Configs, func(id cluster.BrokerID) bool { return id >= cluster.NoBroker })
 }

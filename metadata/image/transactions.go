@@ -32,9 +32,8 @@ func FeatureLevelIn(stored map[string]cluster.FeatureLevel, name string) cluster
 	return groupKindLevels[name] + stored[name]
 }
 
-// SetTransactionVersion returns the record that changes the transaction.version.
-// Before transactions start, it holds the distance from firstTransactionVersion. That is
-// never positive, so earlier builds read the feature as off.
+// SetTransactionVersion returns the record that sets transaction.version. Until transactions are first used, the stored
+// value is version minus firstTransactionVersion. That is never positive, so older builds see the feature as disabled.
 func (i *Image) SetTransactionVersion(version cluster.FeatureLevel) command.Record {
 	if _, started := i.Transactions(); !started {
 		version -= firstTransactionVersion

@@ -33,8 +33,8 @@ func Capacity(img *image.Image, known ReplicaLimits) placement.Capacity {
 	return room
 }
 
-// Planner returns a planner of new partitions, for the brokers that take replicas. It has
-// counted the image's partitions, and adds its choices to room.
+// Planner returns a planner that places new partitions on the brokers that accept replicas. It starts
+// from the replica counts in img, and counts each replica that it places in room.
 func Planner(img *image.Image, room placement.Capacity, ties *rand.Rand) *placement.Planner {
 	var brokers []placement.Broker
 	for _, b := range img.Brokers() {

@@ -38,7 +38,7 @@ type partition struct {
 	index int32
 }
 
-// add counts a partition for the entry of its cause and broker, or for one with the same text.
+// add records that a partition is waiting. It reuses an entry with the same cause and broker, or with the same text.
 func (w *waitReasons) add(cause request.WaitCause, id cluster.BrokerID, p partition, describe func() string) {
 	at := slices.IndexFunc(*w, func(o waitReason) bool { return o.Cause == cause && o.Broker == id })
 	if at < 0 {

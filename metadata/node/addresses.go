@@ -32,9 +32,9 @@ func serverDirectory(id string) cluster.DirectoryID {
 	return cluster.DirectoryID(dir)
 }
 
-// addresses returns where a node may listen, the likeliest first: where it last
-// answered, its entry among the voters, its registration, and where it said it is.
-// The last lets a quorum find a voter that moved while there was no controller.
+// addresses returns a node's possible addresses, most likely first: the one at which it last answered,
+// the one in the voter configuration, the one it registered, and the one it reported itself. The last
+// lets the quorum find a voter whose address changed while there was no controller.
 func (n *Node) addresses(id cluster.BrokerID) (all []string) {
 	add := func(address string) {
 		if address != "" && !slices.Contains(all, address) {

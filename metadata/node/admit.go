@@ -53,8 +53,8 @@ func (n *Node) serveJoin(ctx context.Context, _ peer.Identity, req joinRequest) 
 	return joinReply{Info: n.localInfo()}, err
 }
 
-// checkActiveController fails unless this node is the active controller, whose image has every
-// decision of earlier controllers.
+// checkActiveController returns an error unless this node is the active controller. Its image then
+// includes all changes that earlier controllers committed.
 func (n *Node) checkActiveController() error {
 	if n.members.running.Load() && n.members.ctx.Err() == nil {
 		if t, _ := n.quorum.Leadership(); t.Leader && uint64(n.Image().ControllerEpoch()) == t.Term {
@@ -210,7 +210,7 @@ func (n *Node) checkNewNodeConfig(ctx context.Context, self *nodeInfo, req *join
 	return classifyCheckJoinError(ctx, n.cfg.CheckJoin(ctx, c.Node))
 }
 
-// addMember registers a node and adds it to Raft as an observer, in the order of D7.
+// addMember registers a node and adds it to Raft as a non-voting observer. The Raft membership changes last (D7).
 func (n *Node) addMember(ctx context.Context, self, c *nodeInfo) error {
 	if !n.Image().Clustered() {
 		if err := n.markDirectoriesClustered(); err != nil {
@@ -242,8 +242,8 @@ func (n *Node) registerNode(ctx context.Context, r request.Node) error {
 	return err
 }
 
-// markDirectoriesClustered gives all directories the cluster format, which older releases refuse. The
-// metadata directory comes first, so an unmarked one beside marked log directories is an old copy.
+// markDirectoriesClustered converts all directories to the multi-node format, which older releases refuse to open. The metadata
+// directory is converted first. If it is ever found unconverted beside converted log directories, it must be an old copy.
 func (n *Node) markDirectoriesClustered() error {
 	if err := n.dir.markClustered(); err != nil || n.cfg.Logs == nil {
 		return err

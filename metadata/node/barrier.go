@@ -16,7 +16,7 @@ import (
 type barrierBatcher struct {
 	q      *quorum.Quorum
 	wanted chan struct{} // capacity 1
-	// slow counts the latest barriers, in a row, that took slowAfter or longer.
+	// slow counts the consecutive recent barriers that took at least slowAfter to commit.
 	slow      atomic.Int32
 	slowAfter time.Duration
 

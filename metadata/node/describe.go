@@ -42,8 +42,8 @@ func (n *Node) Quorum() (watch.Quorum, error) {
 	return q, err
 }
 
-// QuorumFromLeader is Quorum as the leader sees it. If no leader answers within a second,
-// it is this node's view without a leader.
+// QuorumFromLeader returns the leader's description of the quorum. If no leader answers within a
+// second, it returns this node's own view, with no leader set.
 func (n *Node) QuorumFromLeader(ctx context.Context) (watch.Quorum, error) {
 	own, err := n.Quorum()
 	leader, known := n.endpoint(own.Leader)

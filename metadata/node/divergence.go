@@ -18,11 +18,11 @@ import (
 )
 
 const (
-	// checkedRaftStream is a raftStream on which the accepting node first sends its history.
+	// checkedRaftStream names a Raft stream that begins with the accepting node's state.History, to detect diverged metadata.
 	checkedRaftStream = "raft.checked"
 	historyMaxBytes   = 1 << 20
-	// divergedFileName is a file that keeps a diverged directory refused, also while no
-	// controller runs. It holds the reason, and stays until a rejoin is complete.
+	// divergedFileName is the marker file of a directory whose metadata has diverged from the cluster's. It prevents
+	// startup even when no controller is running. It contains the reason, and is removed when a rejoin completes.
 	divergedFileName = "diverged"
 )
 
@@ -45,7 +45,7 @@ func (n *Node) openCheckedRaftStream(ctx context.Context, to peer.Endpoint) (c n
 		if plain, found, err = n.cfg.Mesh.Open(ctx, to, raftStream); err != nil {
 			return nil, found, h, err
 		}
-		// The node may only have been starting. It serves checked streams before plain ones.
+		// The peer may just have been starting up, so retry: it enables history-checked streams before plain ones.
 		var again peer.Identity
 		if c, again, err = n.cfg.Mesh.Open(ctx, to, checkedRaftStream); errors.Is(err, peer.ErrNotServed) {
 			return plain, found, h, nil
@@ -56,7 +56,7 @@ func (n *Node) openCheckedRaftStream(ctx context.Context, to peer.Endpoint) (c n
 		return nil, found, h, err
 	}
 	stop := context.AfterFunc(ctx, func() { _ = c.Close() })
-	// Nothing follows the history until Raft has asked, so the decoder cannot read too far.
+	// The peer sends nothing after its history until Raft sends a request, so the decoder cannot consume Raft's bytes.
 	err = json.NewDecoder(io.LimitReader(c, historyMaxBytes)).Decode(&h)
 	if !stop() {
 		err = ctx.Err()
@@ -67,7 +67,7 @@ func (n *Node) openCheckedRaftStream(ctx context.Context, to peer.Endpoint) (c n
 	return c, found, h, err
 }
 
-// checkSameHistory fails if another node has a different history (D9).
+// checkSameHistory returns an error if another node has applied metadata commands that conflict with this node's (D9).
 func (n *Node) checkSameHistory(id cluster.BrokerID, h state.History) error {
 	if !n.state.History().Differs(h) {
 		return nil
@@ -115,16 +115,16 @@ func (n *Node) checkJoinerHistory(req *joinRequest) error {
 	return err
 }
 
-// outvoted reports whether the voters that agree with the controller overrule a node whose
-// own voter list is theirs. Either side may be a backup from before the cluster grew. So a
-// controller with no more voters than the node also needs a majority of the node's voters.
+// outvoted reports whether enough voters agree with the controller to overrule a diverged node. theirs
+// is that node's own voter list. Either side may be a backup from before the cluster grew, so a
+// controller that has no more voters than the node also needs a majority of the node's voters.
 func outvoted(agreeing []cluster.BrokerID, voters int, theirs []cluster.BrokerID) bool {
 	shared := slices.DeleteFunc(slices.Clone(theirs), func(id cluster.BrokerID) bool { return !slices.Contains(agreeing, id) })
 	return 2*len(agreeing) > voters && (voters > len(theirs) || 2*len(shared) > len(theirs))
 }
 
-// checkForOtherController announces a sole voter to any other controller of its cluster. Such a node
-// elects itself, also if it is a backup from before the cluster got more voters.
+// checkForOtherController makes a sole voter contact any other controller of the same cluster. This is needed because a
+// sole voter always elects itself, even if it was restored from a backup taken before more voters were added.
 func (n *Node) checkForOtherController(ctx context.Context) {
 	if voters := n.voterServers(); len(voters) > 1 || voters[n.id] == "" {
 		return

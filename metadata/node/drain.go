@@ -38,8 +38,8 @@ func (r raftMembers) planVoteTransfer(drained []cluster.BrokerID) (b voteTransfe
 	return b
 }
 
-// votersAfterDrain returns the number of voters after a drain, and false if too few nodes can
-// vote. An even number from four on may fall by one: it survives as many failures then.
+// votersAfterDrain returns how many voters the quorum has after a drain, or false if too few nodes can vote. An even count
+// of four or more may drop by one, because the quorum then still tolerates the same number of failures.
 func (b voteTransfer) votersAfterDrain(now int) (int, bool) {
 	able := len(b.staying) + len(b.replacements)
 	if able == now-1 && now >= 4 && now%2 == 0 {
@@ -103,7 +103,7 @@ func (n *Node) describeMoves(ctx context.Context) (request.Result, error) {
 	return status, nil
 }
 
-// runVoteTransfers hands the votes of drained nodes over while this node is the controller.
+// runVoteTransfers replaces drained voters with other nodes while this node is the controller.
 func (n *Node) runVoteTransfers(ctx context.Context) {
 	ticker := time.NewTicker(retryEvery)
 	defer ticker.Stop()

@@ -27,7 +27,7 @@ func (n *Node) probeAndCheckIdentity(ctx context.Context) (*probeRound, error) {
 	if s, ok := v.findDuplicateID(); ok {
 		return v, duplicateIDError(n.id, s.at.Address)
 	}
-	// A lone broker would serve at once, so one node of another cluster is enough to refuse its start.
+	// A single-node broker would serve clients immediately, so refuse to start if even one probed node is in another cluster.
 	if text, outnumbered := v.describeOtherCluster(); outnumbered || text != "" && !n.dir.clustered() {
 		e := n.dir.refuse(ErrForeignDirectory, "it belongs to cluster.id %s, but %s", v.self.ClusterID, text)
 		e.Remedy = "two clusters cannot merge: correct controller.quorum.voters, or give this node empty directories to join the other"
@@ -36,8 +36,8 @@ func (n *Node) probeAndCheckIdentity(ctx context.Context) (*probeRound, error) {
 	return v, nil
 }
 
-// findCluster makes one attempt to found or join a cluster, for a node without metadata. On success
-// it writes meta.properties: in the single-node format for a founder, else in the cluster format.
+// findCluster makes one attempt to create or join a cluster, for a node without metadata. On success it writes
+// meta.properties, in the single-node format if it created the cluster and in the multi-node format if it joined.
 func (n *Node) findCluster(ctx context.Context) error {
 	v, err := n.probeAndCheckIdentity(ctx)
 	if err == nil {
@@ -202,9 +202,9 @@ func (n *Node) runAnnouncements() {
 	}
 }
 
-// AllowJoins lets other nodes join a lone broker. Call it once the metadata matches the
-// logs, because only a lone broker can repair it. The founder of a new cluster also
-// waits here, for a bounded time, until the other voters have their votes.
+// AllowJoins lets other nodes join a single-node cluster. Call it only once the metadata matches the
+// logs, because a mismatch cannot be repaired after a join. On the node that created a new cluster, it
+// also waits for a limited time until the other configured voters have been promoted.
 func (n *Node) AllowJoins(ctx context.Context) error {
 	n.members.joinable.Store(true)
 	if !n.members.founded {

@@ -188,9 +188,8 @@ func (v *livenessMonitor) evidenceFor(id cluster.BrokerID) livenessEvidence {
 	return v.nodes[id]
 }
 
-// processEnded reports whether a broker's process is known to have ended. This node must have
-// reached a majority of the voters meanwhile. A lone voter must have reached an observer,
-// if it has another.
+// processEnded reports whether a broker's process is known to have exited. To rule out a network partition, this node must have
+// reached a majority of the voters in the meantime. A sole voter must instead have reached another observer, if there is one.
 func (v *livenessMonitor) processEnded(b *image.Broker) bool {
 	e := v.evidenceFor(b.ID)
 	if !e.down() {

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// echoValidFor is how long an echo counts as a sign of life. It bounds the rate of pings.
+	// echoValidFor is how long a ping reply counts as proof that a node is alive. It limits the ping rate.
 	echoValidFor = 2 * time.Millisecond
 	// echoTimeout is how long an unanswered ping delays clients.
 	echoTimeout = 50 * time.Millisecond
@@ -53,9 +53,9 @@ func leadsAny(img *image.Image, id cluster.BrokerID) bool {
 	return false
 }
 
-// pingPending pings a node unless it has answered lately, and reports whether the echo
-// is worth waiting for. The kernel closes the sockets of a dead process one by one, so
-// a client often notices before this node does. At most one ping is under way.
+// pingPending pings a node unless it has replied recently, and reports whether the caller should wait
+// for the reply. At most one ping is outstanding. The ping is needed because the kernel closes a dead
+// process's sockets one by one, so a client often notices the death before this node does.
 func (v *livenessMonitor) pingPending(id cluster.BrokerID, asked time.Time) (waits bool) {
 	var ping net.Conn
 	v.update(id, func(e *livenessEvidence) {

@@ -73,10 +73,9 @@ func (e livenessEvidence) everConnected() bool { return e.running != cluster.Inc
 // down reports whether no process of the node runs. A later heartbeat disproves it.
 func (e livenessEvidence) down() bool { return e.downSince.After(e.heard) }
 
-// incarnationEnded reports whether one incarnation of the node is known to have ended. Refusals
-// prove that only if this node was not cut off itself. So its connections to enough
-// other nodes must have stayed open while the refusals added up. An idle connection
-// looks open on a broken link, so each must also have answered a ping since they began.
+// incarnationEnded reports whether the given run of the node's process is known to have exited. Refused connections prove that
+// only if this node was not itself cut off, so its connections to enough other nodes must have stayed open meanwhile. Each of
+// those must also have answered a ping since the first refusal, because an idle connection looks open even on a broken link.
 func (e livenessEvidence) incarnationEnded(run cluster.IncarnationID, others []livenessEvidence, enough int) bool {
 	for _, o := range others {
 		if o.open && e.lastRefusal.Sub(o.opened) >= refusalWindow && !o.echoed.Before(e.firstRefusal) {
@@ -91,8 +90,8 @@ func (e livenessEvidence) mayHaveEnded(run cluster.IncarnationID) bool {
 	return run == e.replaced || run == e.running && !e.open
 }
 
-// isConnectionRefused reports whether the other machine answered that nothing listens. A proxy
-// says so by accepting and closing. A timeout or a missing route says nothing.
+// isConnectionRefused reports whether err shows that nothing listens at the remote address. That
+// includes a connection that a proxy accepts and then closes, but not a timeout or a missing route.
 func isConnectionRefused(err error) bool {
 	return errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, syscall.ECONNRESET) ||
 		errors.Is(err, syscall.EPIPE) || errors.Is(err, io.EOF)

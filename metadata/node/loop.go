@@ -273,7 +273,7 @@ func (l *controllerLoop) proposeOutput(out controller.Output, c *pendingRequest)
 	}
 }
 
-// askSizes runs beside the loop, and gives up when the loop stops.
+// askSizes fetches partition sizes from the brokers. It runs on its own goroutine, and gives up when the loop stops.
 func (l *controllerLoop) askSizes() request.Sizes {
 	ask := l.live.n.cfg.MoveSizes
 	if ask == nil {
@@ -319,7 +319,7 @@ func (l *controllerLoop) finishItem(it *inFlightItem) {
 	l.answer(it)
 }
 
-// errEarlierChangeFailed voids an answer that relied on commands which failed.
+// errEarlierChangeFailed is the error for a request whose result depended on earlier commands that failed.
 var errEarlierChangeFailed = errors.New("an earlier change failed")
 
 // discardInFlight drops all in-flight commands, and resets the controller to the committed image.

@@ -104,7 +104,7 @@ func (n *Node) serveMembershipCalls() {
 	peer.Handle(n.cfg.Mesh, describeMethod, peer.Controller, n.serveDescribe)
 }
 
-// due reports whether a sentence should be logged now.
+// due reports whether a message should be logged now. The same message is logged at most once per logRepeatInterval.
 func (m *membershipState) due(text string) bool {
 	return text != "" && m.said.Allow(text, logRepeatInterval)
 }
@@ -115,7 +115,7 @@ func (n *Node) warn(text string) {
 	}
 }
 
-// Waiting says what Start waits for, or "".
+// Waiting returns a description of what Start is waiting for, or "" if it is not waiting.
 func (n *Node) Waiting() string {
 	if text := n.members.waiting.Load(); text != nil {
 		return *text
@@ -130,8 +130,8 @@ func isPermanent(err error) bool {
 	return errors.As(err, &config) || errors.As(err, &dir)
 }
 
-// retryStartupStep repeats a step of the start until it succeeds or fails for good, and says
-// what it waits for. Only ctx bounds it: other nodes may start much later.
+// retryStartupStep retries a startup step until it succeeds or fails permanently, and reports what it
+// is waiting for. It has no timeout other than ctx, because other nodes may start much later.
 func (n *Node) retryStartupStep(ctx context.Context, step func(context.Context) error) error {
 	m := &n.members
 	defer m.waiting.Store(nil)

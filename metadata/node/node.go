@@ -41,9 +41,9 @@ type Config struct {
 	Fatal func(err error)
 	// Limits bound the Raft log. The zero value means quorum.DefaultLimits.
 	Limits quorum.Limits
-	// Disks returns the condition of this node's disks. Nil: always fit.
+	// Disks returns the health of this node's disks. If it is nil, they are assumed to be healthy.
 	Disks func() cluster.Condition
-	// MoveSizes asks the brokers what moves would copy. It may be nil, and may return nil.
+	// MoveSizes asks the brokers how many bytes moving each partition would copy. It may be nil, and may return nil.
 	MoveSizes func(context.Context) request.Sizes
 
 	// CheckJoin is called on the active controller before a join changes anything.

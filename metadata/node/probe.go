@@ -32,7 +32,8 @@ type nodeInfo struct {
 	Returning bool `json:"returning"`
 	// Leader is the active controller. Its address is empty if none is known.
 	Leader peer.Endpoint `json:"leader"`
-	// Founder is the id of the process that this voter, while it has no metadata, allows to found the cluster.
+	// Founder identifies the process that this voter allows to create the cluster. It is set only while
+	// the voter has no metadata.
 	Founder string `json:"founder"`
 
 	Voters      []cluster.BrokerID `json:"voters"` // as configured, sorted

@@ -175,7 +175,7 @@ func (v *probeRound) checkCompatible() error {
 	return v.resolveMismatch(slices.DeleteFunc(v.otherNodes(v.callers...), func(c nodeInfo) bool { return len(c.Voters) == 0 }), describeVoterMismatch)
 }
 
-// members returns the other nodes that have a cluster.
+// members returns the other nodes that already belong to a cluster.
 func (v *probeRound) members() []nodeInfo {
 	return slices.DeleteFunc(v.otherNodes(), func(c nodeInfo) bool { return c.ClusterID == "" })
 }
@@ -204,8 +204,8 @@ func (v *probeRound) voterInfo(id cluster.BrokerID) nodeInfo {
 	return nodeInfo{}
 }
 
-// allowedFounder returns the process that this node allows to found the cluster: the lowest
-// voter's, if that has the same voters and no node that answered has a cluster.
+// allowedFounder returns the process that this node allows to create the cluster. That is the voter with the lowest id,
+// provided that it is configured with the same voters and no probed node already belongs to a cluster.
 func (v *probeRound) allowedFounder() string {
 	if v.self.ClusterID != "" || !v.self.isConfiguredVoter() || len(v.members()) > 0 {
 		return ""
@@ -216,8 +216,8 @@ func (v *probeRound) allowedFounder() string {
 	return ""
 }
 
-// mayFoundCluster reports whether this is the lowest voter, and every other one is empty and
-// allows this very process to found the cluster (D6).
+// mayFoundCluster reports whether this node may create a new cluster: it must be the voter with the
+// lowest id, and every other voter must have no metadata and must have approved this process (D6).
 func (v *probeRound) mayFoundCluster() bool {
 	return v.self.ClusterID == "" && len(v.members()) == 0 && v.self.isConfiguredVoter() && v.self.Voters[0] == v.self.Node.ID &&
 		!slices.ContainsFunc(v.self.Voters[1:], func(id cluster.BrokerID) bool { return v.voterInfo(id).Founder != v.self.Process })

@@ -18,7 +18,7 @@ const failoverWindow = time.Second
 type quorumViewQuery struct {
 	// After delays the answer until the node has applied this index.
 	After uint64 `json:"after,omitempty"`
-	// Dial asks for quorumView.Reached, and bounds each attempt to connect.
+	// Dial, if set, asks the node to dial the others with this timeout, and to report the result in quorumView.Reached.
 	Dial time.Duration `json:"dial,omitempty"`
 }
 
@@ -88,8 +88,8 @@ func (n *Node) AwaitImagePropagation(ctx context.Context) {
 	})
 }
 
-// LeaseWitnesses finds the nodes that cannot have taken over this broker's partitions. Those in vouching
-// know no controller and see this broker active. Those in down have been down since the given time.
+// LeaseWitnesses returns the nodes that cannot have taken over this broker's partitions. vouching lists those that know of
+// no controller and still see this broker as active. down maps each node that is down to the time since when it has been.
 func (n *Node) LeaseWitnesses(ctx context.Context) (vouching []cluster.BrokerID, down map[cluster.BrokerID]time.Time) {
 	answers := n.collectQuorumViews(ctx, quorumViewQuery{}, func(cluster.BrokerID) bool { return true })
 	down = map[cluster.BrokerID]time.Time{}

@@ -79,7 +79,7 @@ func (r raftMembers) nextChange(configured int) (memberChange, raftMember) {
 			candidates = append(candidates, s)
 		}
 	}
-	// Two voters stop when either fails, so a lone voter waits until it can go on to three.
+	// A quorum of two fails if either voter does, so a sole voter waits for two candidates if three or more are configured.
 	if len(candidates) > 1 || len(candidates) == 1 && (len(voters) > 1 || configured <= 2) {
 		return promoteMember, candidates[0]
 	}

@@ -56,8 +56,8 @@ type successorChoice struct {
 	own    quorumView
 	others []quorumView // the other nodes' views, with Reached filled in
 	voters map[cluster.BrokerID]string
-	// diskFailing says that the controller's disk hangs or is too slow. longHang says that it has
-	// hung for a whole session, so a voter with a slow disk is not just entering the same stall.
+	// diskFailing is set if the controller's disk hangs or is too slow. longHang is set if it has hung for a whole
+	// session timeout, which rules out that another voter's slow disk is the beginning of the same stall.
 	diskFailing, longHang bool
 }
 

@@ -21,8 +21,7 @@ type Logs interface {
 	MarkClustered() error
 	// SeenIndex is the highest metadata index that the log directories refer to.
 	SeenIndex() uint64
-	// Adopt fits logs that were written under diverged metadata to the current image.
-	// It may call Submit.
+	// Adopt reconciles logs that were written under diverged metadata with the current image. It may call Submit.
 	Adopt(ctx context.Context) error
 }
 
@@ -114,7 +113,7 @@ func (n *Node) prepareDirectory(ctx context.Context, logsID string) error {
 			return err
 		}
 	}
-	// A new cluster's first node has no logs that a downgrade would need, so it is marked at once.
+	// The first node of a new cluster gets the multi-node format at once, since it has no logs that a downgrade would need.
 	n.members.founded = !d.clustered() && n.state.Applied() == 0 && logsID == "" && len(n.cfg.Broker.Voters) > 1
 	if d.clustered() || n.members.founded {
 		return n.markDirectoriesClustered()

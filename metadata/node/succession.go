@@ -54,9 +54,9 @@ func (n *Node) triggerEarlyElection(ctx context.Context, dead cluster.BrokerID) 
 	}
 }
 
-// chooseNominee returns the voter that own's node should nominate, if any. A majority must have
-// lost the same leader, so one broken link deposes no leader. The voter with the longest
-// log is the candidate, and only the runner-up nominates it, so the vote does not split.
+// chooseNominee returns the voter that this node should ask to start an election, if any. A majority must have
+// lost contact with the same leader, so that one broken link cannot depose it. The candidate is the voter with
+// the longest log. Only the voter with the second longest log nominates it, so that the vote does not split.
 func chooseNominee(own quorumView, others []quorumView, voters int) (cluster.BrokerID, bool) {
 	leaderless := slices.DeleteFunc(append(slices.Clone(others), own), func(o quorumView) bool {
 		return !o.LeaderLost || o.Leader != own.Leader || o.Term != own.Term
@@ -102,7 +102,7 @@ func (n *Node) HandOver(ctx context.Context) {
 // node calls it so that a missing quorum cannot delay its shutdown.
 func (n *Node) StopForwarding() { n.stopForwardingOnce.Do(func() { close(n.forwardingStopped) }) }
 
-// AwaitQuorumLoss returns once a controller can no longer be expected, or ctx ends.
+// AwaitQuorumLoss blocks until the quorum appears unable to elect a controller, or ctx ends.
 func (n *Node) AwaitQuorumLoss(ctx context.Context) {
 	var timeout <-chan time.Time
 	for {

@@ -142,13 +142,13 @@ func (n *Node) promoteOnRequest(ctx context.Context, req request.AddVoter) error
 	return n.commitMemberChange(promoteMember, s)
 }
 
-// sameAddress compares two host:port. A host has many names, and Kafka's tool says
-// localhost for a listener without one, so only the ports have to be equal.
+// sameAddress reports whether two host:port addresses match. It compares only the ports, because a
+// host can have many names and Kafka's tool sends localhost for a listener without a host.
 func sameAddress(a, b string) bool {
 	return a[strings.LastIndexByte(a, ':')+1:] == b[strings.LastIndexByte(b, ':')+1:]
 }
 
-// removeVoter records the demotion first, so that a later controller completes it.
+// removeVoter demotes a voter to an observer. It first records the demotion, so that a later controller can complete it.
 func (n *Node) removeVoter(ctx context.Context, req request.RemoveVoter) error {
 	r, id := n.raftMembers(), req.Node
 	s, ok := r.find(func(s raftMember) bool { return s.node == id && s.voter })

@@ -64,7 +64,7 @@ func (f *balancer) evenOut(count, ties []int) {
 	}
 }
 
-// transferFrom moves one partition off a broker, along the shortest chain to a broker that wants accepts.
+// transferFrom moves one partition off a broker, along the shortest chain of transfers to a broker for which wants is true.
 func (f *balancer) transferFrom(from int, order []int, wants func(b int) bool) bool {
 	reached := map[int]transfer{from: {}}
 	for queue := []int{from}; len(queue) > 0; queue = queue[1:] {

@@ -37,8 +37,8 @@ func (r Capacity) Add(topic string, n int, brokers ...cluster.BrokerID) {
 	}
 }
 
-// Reserve counts a replica for each time that a broker is named, if all of them fit. Otherwise
-// it counts none, and returns the brokers that lack room.
+// Reserve reserves one replica for each entry in brokers, which may repeat. If they do not all fit, it
+// reserves nothing and returns the brokers that lack capacity.
 func (r Capacity) Reserve(topic string, brokers []cluster.BrokerID) (short []cluster.BrokerID) {
 	wanted := map[cluster.BrokerID]int{}
 	for _, id := range brokers {

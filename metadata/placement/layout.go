@@ -18,7 +18,7 @@ type layout struct {
 	topics  []*topicLoad
 	total   counts
 	steps   int // changes so far
-	// room counts a replica that moves on both brokers, so the moves fit in any order.
+	// room counts a moving replica on both its source and its target, so that no order of the moves exceeds a limit.
 	room Capacity
 }
 

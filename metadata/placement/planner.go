@@ -106,7 +106,7 @@ func (pl *Planner) add(topic []brokerLoad, n brokerLoad, brokers ...cluster.Brok
 	}
 }
 
-// cost ranks a broker. A lower one is better, and an earlier element weighs more.
+// cost ranks a broker as the place for a replica. Costs are compared element by element, and lower is better.
 type cost [5]int
 
 func (c cost) compare(other cost) int { return slices.Compare(c[:], other[:]) }
@@ -222,8 +222,8 @@ func (pl *Planner) chooseLeader(topic string, wanted int) []cluster.BrokerID {
 	return []cluster.BrokerID{leader.ID}
 }
 
-// Grow adds running brokers to a copy of a counted partition's replicas. It stops at
-// factor, or when no broker with room is left.
+// Grow returns a copy of replicas, extended with running brokers until it has factor entries or no
+// broker has capacity left. The planner's load must already include the partition.
 func (pl *Planner) Grow(topic string, replicas []cluster.BrokerID, factor int) []cluster.BrokerID {
 	return pl.grow(topic, slices.Clone(replicas), factor, false, 0)
 }
@@ -251,8 +251,8 @@ type Partition struct {
 	ISR      []cluster.BrokerID
 }
 
-// Resize gives factor replicas to counted partitions, as far as brokers are running and have
-// room, and evens out their preferred leaders. It moves no replica that can stay.
+// Resize changes the replication factor of the partitions to factor, as far as running brokers have capacity, and balances
+// their preferred leaders. The planner's load must already include the partitions. Existing replicas stay where possible.
 func (pl *Planner) Resize(partitions []*Partition, factor int) {
 	grown := make([][]cluster.BrokerID, len(partitions))
 	for n, p := range partitions {
@@ -288,7 +288,7 @@ func (pl *Planner) running(id cluster.BrokerID) bool {
 	return pl.byID[id] != nil && pl.byID[id].Running
 }
 
-// shrink drops a replica that is down or lags if there is one, else the costliest.
+// shrink removes one replica: one that is down or lagging if possible, otherwise the one with the highest placement cost.
 func (pl *Planner) shrink(topic []brokerLoad, p *Partition) {
 	defects := func(id cluster.BrokerID) (n int) {
 		if !pl.running(id) {

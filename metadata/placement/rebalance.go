@@ -77,12 +77,10 @@ func Drain(members []Member, partitions []PlacedPartition, room Capacity) Plan {
 	return l.plan(l.evacuate())
 }
 
-// Rebalance empties the leaving brokers and spreads each partition over the racks. It then
-// evens out each topic's replicas, the brokers' totals, and last the preferred leaders.
-// Counts end within one of each other where racks and room allow, and for leaders where the
-// replicas do. No step undoes an earlier one,
-// and all run until nothing improves, so the plan for the result is empty, unless the moves
-// have made room on a full broker.
+// Rebalance plans moves that empty the leaving brokers, spread each partition over the racks, and then balance each
+// topic's replicas, the brokers' totals and the preferred leaders, in that order. The final counts differ by at most one,
+// as far as racks, capacity and (for leaders) replica placement allow. No step undoes an earlier one, and all repeat until
+// nothing improves. A second rebalance therefore moves nothing, unless the first has freed capacity on a full broker.
 func Rebalance(members []Member, partitions []PlacedPartition, room Capacity) Plan {
 	l := newLayout(members, partitions, room)
 	stuck := l.evacuate()

@@ -40,9 +40,9 @@ func (q *Quorum) resetElectionBackoff() {
 	}
 }
 
-// setLeading lowers the rate of heartbeats while this server leads. They are most of what an
-// idle cluster costs. Raft takes their pause from the leader's own heartbeat timeout, so
-// the followers notice a lost leader no later.
+// setLeading lowers the Raft heartbeat rate while this server is the leader, since heartbeats are the
+// main cost of an idle cluster. Raft derives the rate from the leader's own heartbeat timeout. The
+// followers' timeouts are unchanged, so they detect a lost leader just as quickly.
 func (q *Quorum) setLeading(leads bool) {
 	q.backoff.Lock()
 	defer q.backoff.Unlock()

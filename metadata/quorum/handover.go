@@ -17,8 +17,8 @@ func (q *Quorum) HasSingleMember() bool {
 	return len(q.raft.GetConfiguration().Configuration().Servers) == 1
 }
 
-// LastLeaderContact returns a time after which no other leader has reached this server.
-// It is zero if none has since the start.
+// LastLeaderContact returns an upper bound on when this server last heard from another leader, or zero
+// if it has not since startup.
 func (q *Quorum) LastLeaderContact() time.Time { return q.raft.LastContact() }
 
 // HandOver makes another voter the leader. It takes two election timeouts at most.

@@ -78,8 +78,7 @@ func (l *logStore) countEntryLocked(bytes int64) {
 	}
 }
 
-// beginSnapshot gives the number of entries to keep behind a snapshot that is
-// about to be taken.
+// beginSnapshot returns how many trailing log entries to keep after the snapshot that is about to be taken.
 func (l *logStore) beginSnapshot() (trailing uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -152,8 +151,8 @@ func (l *logStore) DeleteRange(low, high uint64) error {
 	return l.loadBounds()
 }
 
-// restartAt makes the log begin at a received snapshot, with an empty entry in the place
-// of the snapshot's last one (Q7). That entry is never sent, since the one before it is gone.
+// restartAt resets the log to start at a received snapshot, with an empty placeholder entry at the snapshot's
+// index (Q7). Raft never sends the placeholder to a follower, because that would need the preceding entry.
 func (l *logStore) restartAt(index, term uint64) error {
 	var at raft.Log
 	if l.GetLog(index, &at) == nil && at.Term == term {

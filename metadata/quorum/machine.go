@@ -28,7 +28,7 @@ type Machine interface {
 	Applied() uint64
 }
 
-// fsm is the bridge from Raft to the machine.
+// fsm adapts a Machine to raft.FSM.
 type fsm struct{ machine Machine }
 
 var _ raft.ConfigurationStore = (*fsm)(nil)
@@ -59,8 +59,8 @@ func (f *fsm) Restore(rc io.ReadCloser) error {
 	}
 }
 
-// fsmSnapshot is taken when Raft asks for the bytes: the checkpoint may hold
-// commands after the snapshot's index, which the machine then ignores.
+// fsmSnapshot creates its checkpoint only when Raft calls Persist. The checkpoint may therefore
+// include commands after the snapshot's index, which the Machine ignores when they are replayed.
 type fsmSnapshot struct{ machine Machine }
 
 func (s *fsmSnapshot) Persist(sink raft.SnapshotSink) error {

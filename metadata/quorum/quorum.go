@@ -53,8 +53,8 @@ var (
 	}
 )
 
-// soleVoterTimeoutExtra is added to a lone voter's initial timeouts. Only a decrease wakes
-// Raft's follower loop, which then starts an election at once.
+// soleVoterTimeoutExtra is added to a sole voter's initial timeouts, so that they can be lowered after
+// startup. Lowering them wakes Raft's follower loop, which then starts an election immediately.
 const soleVoterTimeoutExtra = time.Millisecond
 
 // Config configures a Quorum.
@@ -106,8 +106,7 @@ type Quorum struct {
 	elected    chan struct{} // closed when the leader changes
 }
 
-// Open opens the files and brings the machine up to the newest snapshot, should
-// it lie behind (Q3).
+// Open opens the Raft log and the snapshots. If the Machine is older than the newest snapshot, Open restores it (Q3).
 func Open(cfg Config) (*Quorum, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
@@ -188,8 +187,7 @@ func (q *Quorum) Empty() (bool, error) {
 	return q.logs.last == 0 && !snapshot, err
 }
 
-// Bootstrap makes the first membership. It is refused unless the quorum is
-// empty.
+// Bootstrap writes the initial Raft membership. It fails if this server already has Raft state.
 func (q *Quorum) Bootstrap(servers []Server) error {
 	empty, err := q.Empty()
 	if err != nil {
@@ -416,7 +414,7 @@ func (q *Quorum) Remove(id string) error {
 	return translateRaftError(q.raft.RemoveServer(raft.ServerID(id), 0, 0).Error())
 }
 
-// Status describes the quorum for people.
+// Status is a summary of this server's Raft state, for display to operators.
 type Status struct {
 	State     string // Leader, Follower, ...
 	Leader    string // id of the leader

@@ -136,7 +136,7 @@ func (r *streamReader) Close() error {
 	return f.Close()
 }
 
-// streamWriter makes a stream into a checkpoint folder again.
+// streamWriter unpacks a snapshot stream into a checkpoint folder.
 type streamWriter struct {
 	fs   disk.FS
 	dir  string

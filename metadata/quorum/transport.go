@@ -38,10 +38,9 @@ type followerState struct {
 	reported    bool
 }
 
-// transport is Raft's network transport, with additions. It records each server's progress. It
-// also keeps a request to an unreachable server until a heartbeat gets through: Raft doubles its
-// pause after every failure, up to 10 s, and a server that returns would have to sit that out.
-// To Raft, a kept request is a slow network. So is a request that delayIdleRequest holds back.
+// transport wraps Raft's network transport and records each server's replication progress. It also holds a request to an
+// unreachable server until a heartbeat succeeds, instead of failing it. Otherwise Raft would back off for up to 10 s, and a
+// returning server would wait that long. Raft sees a held request, like one delayed by delayIdleRequest, as a slow network.
 type transport struct {
 	*raft.NetworkTransport
 	q *Quorum

@@ -8,8 +8,8 @@ import (
 
 func (t *transport) Consumer() <-chan raft.RPC { return t.incoming }
 
-// receive passes the requests of other servers to Raft, without what this server has
-// applied (Q8). Heartbeats go through SetHeartbeatHandler instead.
+// receive passes incoming requests to Raft, after removing the entries and snapshots that this server
+// has already applied (Q8). Heartbeats go through SetHeartbeatHandler instead.
 func (t *transport) receive() {
 	for {
 		select {
@@ -28,7 +28,7 @@ func (t *transport) receive() {
 	}
 }
 
-// skipApplied shortens a request, or answers it where Raft has nothing left to do.
+// skipApplied removes already applied entries from a request. If nothing is left for Raft to do, it answers the request itself.
 func (t *transport) skipApplied(rpc raft.RPC) (answered bool) {
 	r := t.q.raft
 	switch req := rpc.Command.(type) {
@@ -46,8 +46,8 @@ func (t *transport) skipApplied(rpc raft.RPC) (answered bool) {
 	return false
 }
 
-// dropApplied removes the applied entries from a request. They are committed, so they
-// match the leader's without a look at the log, which begins at first.
+// dropApplied removes already applied entries from a request. They are committed, so they must match
+// the leader's and need no comparison with the local log. first is the local log's first index.
 func dropApplied(req *raft.AppendEntriesRequest, first, applied uint64) {
 	previous, count := req.PrevLogEntry, uint64(len(req.Entries))
 	if previous > applied || previous == applied && previous >= first {

@@ -24,8 +24,9 @@ type leaderHint struct {
 	at   time.Time
 }
 
-// SetHeartbeatHandler keeps heartbeats that write to the disk off Raft's fast path. There
-// they would run beside the main loop. After a hang, their terms could be stored in any order.
+// SetHeartbeatHandler installs Raft's fast-path heartbeat handler, but routes heartbeats that need a
+// disk write through Raft's main loop. On the fast path they would run concurrently with that loop,
+// and could store their terms out of order after a disk hang.
 func (t *transport) SetHeartbeatHandler(handle func(raft.RPC)) {
 	t.NetworkTransport.SetHeartbeatHandler(func(rpc raft.RPC) {
 		select {

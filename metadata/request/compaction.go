@@ -9,22 +9,22 @@ import (
 // The requests in this file serve compaction in the tier. A partition's leader sends
 // them. Each can be repeated, and each answer is nil.
 
-// SwapSegments replaces adjacent live segments with one over the same offsets. It
-// raises the partition's generation by one, and its floor to the output's end. An
-// object that is not Rewritten repairs one segment and leaves the floor. Any replica may send that.
+// SwapSegments replaces adjacent live segments with one that covers the same offsets. It increments the Generation in the
+// partition's catalog summary, and raises its Floor to the new segment's end. If Object.Rewritten is false, the request
+// instead repairs a single segment: Floor is unchanged, and any replica may send it.
 type SwapSegments struct {
 	Partition   cluster.TopicPartition
 	LeaderEpoch cluster.LeaderEpoch
 	Inputs      []cluster.SegmentID // in offset order
 	Output      cluster.SegmentID   // announced by StartSegment with Rewrite
 	Object      ObjectSummary
-	// FilteredAt is the position of the key index that filtered the output.
+	// FilteredAt is the log offset that the key index had reached when compaction wrote the output.
 	FilteredAt cluster.Offset
 }
 
-// RecordCleanPoint records the progress of compaction in the tier. The stored clean point
-// becomes the purge point once it is older than Wait by the controller's clock. If no
-// clean point is pending after that, Offset becomes the next one.
+// RecordCleanPoint records the offset up to which the remote log is compacted (the clean point). Once the stored
+// clean point is older than Wait by the controller's clock, it becomes the purge point, below which tombstones
+// may be removed. Offset is stored only if no earlier clean point is still waiting.
 type RecordCleanPoint struct {
 	Partition   cluster.TopicPartition
 	LeaderEpoch cluster.LeaderEpoch

@@ -39,8 +39,7 @@ var (
 	ErrTooManySegments       = errors.New("too many unfinished remote segments")
 )
 
-// Error is a refusal with the sentence that a client is shown: Error() is that
-// sentence alone, and errors.Is finds the sentinel in Kind.
+// Error is the error of a refused request. Its text is the message for the client, and it wraps the sentinel in Kind.
 type Error struct {
 	Kind    error // one of the sentinels of this package
 	Message string

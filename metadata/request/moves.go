@@ -38,8 +38,8 @@ type Drain struct {
 // DescribeMoves asks for the progress of rebalances and drains. The answer is a MovesStatus.
 type DescribeMoves struct{}
 
-// Movement is what the metadata holds about moving replicas. The plan is not part of it:
-// each controller makes its own.
+// Movement is the persistent state of rebalances, broker drains and cordoned directories. Moves that
+// have not started are not stored: each new controller plans them again.
 type Movement struct {
 	Rebalancing bool
 	// Rate limits what each broker sends, and what it receives, for the moves in Moving.

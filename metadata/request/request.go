@@ -192,8 +192,7 @@ type AlterConfig struct {
 	Kind ConfigResourceKind
 	Name string // topic name, group id, or node id; "" is the cluster-wide broker default
 	Ops  []ConfigOp
-	// Replace makes the operations the whole set of overrides (AlterConfigs),
-	// instead of changes to it.
+	// Replace makes the operations replace all existing overrides, as in Kafka's non-incremental AlterConfigs.
 	Replace bool
 	// NoTier, if set, says why the topic must not become tiered, or a bucket topic.
 	NoTier string
@@ -260,7 +259,7 @@ type ProducerIDBlock struct {
 	Count int32
 }
 
-// SegmentSpan describes the segment in an upload intent.
+// SegmentSpan identifies a remote segment, with its offset range and its location in the object store.
 type SegmentSpan struct {
 	ID          cluster.SegmentID
 	Base        cluster.Offset // inclusive

@@ -35,14 +35,14 @@ type RecoveredTopic struct {
 	Replication int
 }
 
-// EaseHolds lowers the recovery hold of topics by one step towards cluster.NoHold. It
-// skips topics whose hold is not the one just above To.
+// EaseHolds relaxes the restriction (hold) on recovered topics by one step, to To. It skips topics
+// whose current hold is not exactly one step stricter than To.
 type EaseHolds struct {
 	Topics []cluster.TopicID
 	To     cluster.RecoveryHold
 }
 
-// MarkRecovery records what is unfinished of the recovery of a lost cluster.
+// MarkRecovery records whether the recovery of a lost cluster is running or only partly done.
 type MarkRecovery struct {
 	// Running says that the recovery of the whole cluster has begun.
 	Running bool
@@ -50,7 +50,7 @@ type MarkRecovery struct {
 	RestWaits bool
 }
 
-// NoteDeletedGroup keeps a deleted group out of a later recovery of unrecovered state, if there is any.
+// NoteDeletedGroup records a group's deletion, so that completing a partial recovery does not bring the group back.
 type NoteDeletedGroup struct{ Group string }
 
 // NoteSchemaID keeps a schema id from being used again if the registry's log loses its tail.
@@ -66,8 +66,8 @@ type RaiseCounters struct {
 type RestoreSegments struct {
 	Partition cluster.TopicPartition
 	Segments  []RestoredSegment
-	// Generation and Floor are the manifest's. A generation above the catalog's first
-	// retires every live segment, and moves RemoteEndOffset to the base of Segments.
+	// Generation and Floor come from the partition's manifest. If Generation is higher than the catalog's,
+	// all live segments are retired first, and RemoteEndOffset moves to the base offset of Segments.
 	Generation int64
 	Floor      cluster.Offset
 	// Replaced are further objects to retire if Generation is above the catalog's, so that the sweeper deletes them.

@@ -253,7 +253,7 @@ func (e *catalogEdits) removeSegment(tp cluster.TopicPartition, id cluster.Segme
 	return nil
 }
 
-// topicDeleted leaves a tombstone where the catalog knows anything of the topic.
+// topicDeleted writes a tombstone for a deleted topic, if the catalog has any entries for it.
 func (e *catalogEdits) topicDeleted(topic cluster.TopicID) error {
 	t, ok := e.from.TopicByID(topic)
 	if !ok {

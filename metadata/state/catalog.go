@@ -109,7 +109,7 @@ func (p segmentReader) scan(rng store.Range) iter.Seq2[catalog.Segment, error] {
 	}
 }
 
-// dbWasReplaced says that a lookup met a database that a restore has just replaced.
+// dbWasReplaced reports whether a lookup failed because a snapshot restore has just replaced db.
 func (s *State) dbWasReplaced(err error, db *store.DB) bool {
 	if !errors.Is(err, store.ErrClosed) {
 		return false
@@ -119,7 +119,7 @@ func (s *State) dbWasReplaced(err error, db *store.DB) bool {
 	return s.db != db && !s.closed
 }
 
-// lookup runs fn on a snapshot, because a swap could fall between two of its reads.
+// lookup runs fn on a database snapshot, so that segments cannot be replaced between two of its reads.
 func lookup(
 	s *State, tp cluster.TopicPartition,
 	fn func(sum catalog.Summary, r catalog.Reader) (catalog.Segment, bool, error),

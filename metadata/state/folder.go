@@ -15,7 +15,7 @@ const currentName = "current"
 
 func folderName(n uint64) string { return fmt.Sprintf("%08d", n) }
 
-// dbFolders keeps the numbered folders of a state.
+// dbFolders manages the numbered database folders, of which one is in use at a time.
 type dbFolders struct {
 	fs  disk.FS
 	dir string
@@ -39,7 +39,7 @@ func (f dbFolders) readLiveNumber() (uint64, error) {
 	return n, nil
 }
 
-// setLive makes a folder, complete and durable, the live one.
+// setLive makes folder n the current database. The folder must already be complete and durable.
 func (f dbFolders) setLive(n uint64) error {
 	if err := f.fs.SyncDir(f.dir); err != nil { // makes the new folder's directory entry durable
 		return err

@@ -11,7 +11,7 @@ import (
 	"strandline/metadata/store"
 )
 
-// marksMax bounds the marks of a History. The oldest leave first.
+// marksMax is the maximum length of History.Marks. The oldest entries are dropped first.
 const marksMax = 128
 
 // History is a summary of the commands that led to a state. Two nodes compare theirs to
@@ -39,7 +39,7 @@ type HistoryMark struct {
 	Refused  bool                    `json:"refused,omitempty"`
 }
 
-// Differs reports whether neither state can be an earlier stage of the other.
+// Differs reports whether the two histories have diverged, that is, neither can be a prefix of the other.
 func (h History) Differs(o History) bool {
 	if len(h.Marks) == 0 || len(o.Marks) == 0 {
 		return false
@@ -48,21 +48,20 @@ func (h History) Differs(o History) bool {
 	return !slices.Equal(h.marksBetween(from, to), o.marksBetween(from, to)) || h.contradicts(o) || o.contradicts(h)
 }
 
-// AppliedPastLog reports whether h has applied commands past logEnd, the end of the controller's
-// log, although both are in that controller's epoch. That shows divergence even where an
-// older release has left no marks.
+// AppliedPastLog reports whether h is in the controller's epoch but has applied commands beyond logEnd, the end
+// of the controller's Raft log. This detects divergence even if an older release recorded no HistoryMarks.
 func (h History) AppliedPastLog(controller History, logEnd uint64) bool {
 	return len(h.Marks) > 0 && h.lastMark().Epoch == controller.lastMark().Epoch && h.Applied > logEnd
 }
 
-// ReachesLastMarkOf reports whether the state has applied the index of o's newest mark, or is unknown.
+// ReachesLastMarkOf reports whether h has applied the Raft index of o's newest HistoryMark. It is true for an unknown history.
 func (h History) ReachesLastMarkOf(o History) bool {
 	return len(h.Marks) == 0 || len(o.Marks) == 0 || h.Applied >= o.lastMark().Index
 }
 
 func (h History) lastMark() HistoryMark { return h.Marks[len(h.Marks)-1] }
 
-// epochAt returns the epoch at an index, or where the history begins if that is later.
+// epochAt returns the controller epoch at a Raft index. For an index before the history begins, it returns the first known epoch.
 func (h History) epochAt(index uint64) cluster.ControllerEpoch {
 	epoch := h.Marks[0].Epoch
 	for _, m := range h.Marks {
@@ -89,7 +88,7 @@ func (h History) contradicts(o History) bool {
 // withCommand returns the history after a command that has led to img.
 func (h History) withCommand(img *image.Image, data []byte, refused bool) History {
 	if refused || img.ControllerEpoch() != h.lastMark().Epoch {
-		// Not CRC32C: a command ends with its own, so all would have the same sum.
+		// Use the IEEE polynomial: each command ends with its own CRC32C, so the CRC32C of every whole command is the same.
 		m := HistoryMark{Index: img.Index(), Previous: h.Applied, Epoch: img.ControllerEpoch(), Sum: crc32.ChecksumIEEE(data), Refused: refused}
 		h.Marks = append(slices.Clone(h.Marks[max(0, len(h.Marks)+1-marksMax):]), m)
 	}

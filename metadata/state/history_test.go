@@ -36,16 +36,16 @@ func TestHistoriesDiffer(t *testing.T) {
 		one, other []step
 		differ     bool
 	}{
-		"one lags":                    {[]step{topic}, []step{topic, elect, refuse, topic}, false},
-		"one lags behind every mark":  {[]step{topic}, []step{topic, restless}, false},
-		"both have dropped marks":     {[]step{restless}, []step{restless, elect, elect}, false},
-		"both refuse":                 {[]step{refuse, topic}, []step{refuse, topic}, false},
-		"one refuses":                 {[]step{refuse}, []step{topic}, true},
+		"one lags":                        {[]step{topic}, []step{topic, elect, refuse, topic}, false},
+		"one lags behind every mark":      {[]step{topic}, []step{topic, restless}, false},
+		"both have dropped marks":         {[]step{restless}, []step{restless, elect, elect}, false},
+		"both refuse":                     {[]step{refuse, topic}, []step{refuse, topic}, false},
+		"one refuses":                     {[]step{refuse}, []step{topic}, true},
 		"one is past the next leadership": {[]step{topic, topic}, []step{elect}, true},
-		"one has a command in a gap":  {[]step{topic}, []step{idle, elect}, true},
-		"both are past that gap":      {[]step{topic, elect}, []step{idle, elect}, true},
+		"one has a command in a gap":      {[]step{topic}, []step{idle, elect}, true},
+		"both are past that gap":          {[]step{topic, elect}, []step{idle, elect}, true},
 		"one epoch, two leaderships":      {[]step{elect}, []step{later, elect}, true},
-		"both go on":                  {[]step{topic, elect, elect}, []step{elect, topic, elect}, true},
+		"both go on":                      {[]step{topic, elect, elect}, []step{elect, topic, elect}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			run := func(steps []step) state.History {

@@ -169,8 +169,8 @@ func (s *State) publishDB(l loadedDB) {
 	s.applied.Store(l.applied)
 }
 
-// encodeAppliedIndex encodes the applied entry. Its first byte is the finalised level, so a
-// build that lacks the level refuses the database or a snapshot of it as a whole.
+// encodeAppliedIndex encodes the applied Raft index, prefixed with the metadata level. A build that
+// does not support that level then refuses to open the database, or any snapshot of it.
 func encodeAppliedIndex(level cluster.FeatureLevel, index uint64) []byte {
 	return binary.BigEndian.AppendUint64([]byte{byte(level)}, index)
 }

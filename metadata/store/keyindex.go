@@ -47,8 +47,8 @@ func keyIndexKey(prefix byte, id uint32, extra int) []byte {
 	return binary.BigEndian.AppendUint32(key, id)
 }
 
-// AppendKeyIndexEntryKey appends the key of the latest offset of a record key with
-// that hash (16 bytes) in the index with that id.
+// AppendKeyIndexEntryKey appends the database key under which index id stores the latest offset of a
+// record key. hash is the record key's 16-byte hash.
 func AppendKeyIndexEntryKey(dst []byte, id uint32, hash []byte) []byte {
 	dst = binary.BigEndian.AppendUint32(append(dst, prefixKeyIndexEntry), id)
 	return append(dst, hash...)
@@ -67,8 +67,7 @@ func KeyIndexSegments(id uint32, from, to cluster.Offset) Range {
 	return Range{Lower: KeyIndexSegmentKey(id, from), Upper: KeyIndexSegmentKey(id, to)}
 }
 
-// KeyIndexDeadKey is the key of a list of dead offsets of a segment that begins
-// with first.
+// KeyIndexDeadKey returns the key of one list of a segment's dead (superseded) offsets. first is the list's first offset.
 func KeyIndexDeadKey(id uint32, base, first cluster.Offset) []byte {
 	key := binary.BigEndian.AppendUint64(keyIndexKey(prefixKeyIndexDead, id, 16), uint64(base))
 	return binary.BigEndian.AppendUint64(key, uint64(first))
@@ -84,8 +83,8 @@ func KeyIndexFirstDeadOffset(key []byte) cluster.Offset {
 	return cluster.Offset(binary.BigEndian.Uint64(key[len(key)-8:]))
 }
 
-// KeyIndexPendingDeleteKey is the key of the nth list of record keys that an index forgets
-// if the running rewrite commits.
+// KeyIndexPendingDeleteKey returns the key of the nth list of record keys to delete from index id if
+// the running compaction commits.
 func KeyIndexPendingDeleteKey(id, n uint32) []byte {
 	return binary.BigEndian.AppendUint32(keyIndexKey(prefixKeyIndexPendingDelete, id, 4), n)
 }

@@ -74,13 +74,13 @@ func RaftStableKey(name []byte) []byte {
 // AppliedKey is the key of the state's applied index.
 func AppliedKey() []byte { return []byte{prefixApplied} }
 
-// HistoryMarksKey is the key of the marks of the state's history.
+// HistoryMarksKey returns the key that stores state.History.Marks, which nodes compare to detect diverged metadata.
 func HistoryMarksKey() []byte { return []byte{prefixHistoryMarks} }
 
-// HistoryIndexKey is the key of the Raft index up to which the history's marks are complete.
+// HistoryIndexKey returns the key that stores the Raft index up to which state.History.Marks is complete.
 func HistoryIndexKey() []byte { return []byte{prefixHistoryIndex} }
 
-// ImageKey is the key of a piece of the image.
+// ImageKey returns the database key for one entry of the metadata image.
 func ImageKey(entry []byte) []byte { return append([]byte{prefixImage}, entry...) }
 
 // ImageRange is the key range of all pieces of the image.
@@ -162,8 +162,7 @@ func DeletedTopic(key []byte) (cluster.TopicID, bool) {
 	return topic, true
 }
 
-// TopicCatalog is the ranges of keys that hold everything the catalog knows of
-// a topic, its tombstone included.
+// TopicCatalog returns the key ranges of all of a topic's catalog entries, including its tombstone.
 func TopicCatalog(topic cluster.TopicID) []Range {
 	var out []Range
 	for _, prefix := range []byte{prefixSummary, prefixLive, prefixLiveID, prefixNonLive, prefixDeleted} {
@@ -172,7 +171,7 @@ func TopicCatalog(topic cluster.TopicID) []Range {
 	return out
 }
 
-// ViewPositionKey is the key of the log position that a partition's view has reached.
+// ViewPositionKey returns the key that stores how far a coordinator's materialized view has read a partition's log.
 func ViewPositionKey(tp cluster.TopicPartition) []byte {
 	return partitionKey(prefixViewPosition, tp, 0)
 }
@@ -195,7 +194,7 @@ func ViewPositionPartition(key []byte) (cluster.TopicPartition, bool) {
 // ViewEntries.
 const viewKeyBytes = 1 + 16 + 4
 
-// AppendViewEntryKey appends the key of the entry under a view key to dst.
+// AppendViewEntryKey appends to dst the database key of the entry viewKey in a partition's materialized view.
 func AppendViewEntryKey(dst []byte, tp cluster.TopicPartition, viewKey []byte) []byte {
 	dst = append(dst, prefixViewEntry)
 	dst = append(dst, tp.Topic[:]...)
@@ -208,7 +207,7 @@ func ViewEntries(tp cluster.TopicPartition, prefix []byte) Range {
 	return prefixRange(AppendViewEntryKey(nil, tp, prefix))
 }
 
-// ViewKey returns the view key in a key of ViewEntries.
+// ViewKey strips the partition prefix from a database key in ViewEntries, leaving the key within the materialized view.
 func ViewKey(key []byte) []byte { return key[viewKeyBytes:] }
 
 // AppendViewSetKey appends to dst the key that records whether a set of view keys has entries.
@@ -224,7 +223,7 @@ func ViewSets(tp cluster.TopicPartition, prefix []byte) Range {
 	return prefixRange(AppendViewSetKey(nil, tp, prefix))
 }
 
-// ViewSet returns the set in a key of ViewSets.
+// ViewSet strips the partition prefix from a database key in ViewSets, leaving the name of the set.
 func ViewSet(key []byte) []byte { return key[viewKeyBytes:] }
 
 // ViewPendingKey is the key of a record of a producer's open transaction.
@@ -248,7 +247,7 @@ func ViewPendingRecord(key []byte) (cluster.ProducerID, cluster.Offset, bool) {
 	return cluster.ProducerID(producer), cluster.Offset(binary.BigEndian.Uint64(key[viewKeyBytes+8:])), true
 }
 
-// ViewRanges is the ranges of keys that hold everything of a partition's view.
+// ViewRanges returns all key ranges of a partition's materialized view.
 func ViewRanges(tp cluster.TopicPartition) []Range {
 	var out []Range
 	for _, prefix := range []byte{prefixViewPosition, prefixViewEntry, prefixViewPending, prefixViewSet} {

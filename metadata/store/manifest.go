@@ -74,7 +74,7 @@ const (
 	firstSequenceNumber = 10
 )
 
-// readManifest also returns what it has read before an error.
+// readManifest parses Pebble's MANIFEST file. On an error, it also returns what it has parsed so far.
 func readManifest(files vfs.FS, name string) (manifest, error) {
 	m := manifest{lastWrite: firstSequenceNumber - 1}
 	f, err := files.Open(name)

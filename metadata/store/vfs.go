@@ -17,8 +17,8 @@ import (
 	"strandline/internal/disk"
 )
 
-// fsAdapter gives Pebble its file system, which it compares by address. Pebble's files are written by one
-// goroutine each, from the start to the end; the adapter keeps the position.
+// fsAdapter implements Pebble's vfs.FS, and Pebble compares it by pointer. Each file is written
+// sequentially by one goroutine, and the adapter tracks the write position.
 type fsAdapter struct {
 	disk  disk.FS
 	dir   string // the DB's folder
@@ -149,8 +149,7 @@ func (a *fsAdapter) Remove(name string) error {
 func (a *fsAdapter) RemoveAll(name string) error          { return a.disk.RemoveAll(name) }
 func (a *fsAdapter) Rename(oldname, newname string) error { return a.disk.Rename(oldname, newname) }
 
-// ReuseForWrite overwrites a log file of an earlier time. Such a file is in no
-// checkpoint: those copy log files, or link tables.
+// ReuseForWrite recycles an old write-ahead log file. That is safe because checkpoints copy log files and hard-link only tables.
 func (a *fsAdapter) ReuseForWrite(
 	oldname, newname string, _ vfs.DiskWriteCategory,
 ) (vfs.File, error) {
@@ -221,7 +220,7 @@ func (f *file) Stat() (vfs.FileInfo, error) {
 	return fileInfo{name: path.Base(f.Name()), info: disk.Info{Bytes: size}}, nil
 }
 
-// Sync need not do more than SyncData: names are synced through folders.
+// Sync only calls SyncData, because file names are made durable by syncing their directory.
 func (f *file) Sync() error { return f.SyncData() }
 
 func (f *file) SyncTo(int64) (fullSync bool, err error) { return true, f.SyncData() }

@@ -89,8 +89,8 @@ type Catalog interface {
 	// in memory.
 	Segments(tp cluster.TopicPartition, from cluster.Offset) iter.Seq2[catalog.Segment, error]
 
-	// Snapshot returns what Segments yields, with the summary of the same moment. A
-	// swap can fall between separate calls of Summary and Segments.
+	// Snapshot returns a partition's summary and segments from one consistent read. With separate calls of
+	// Summary and Segments, segments could be replaced in between.
 	Snapshot(tp cluster.TopicPartition, from cluster.Offset) (catalog.Summary, []catalog.Segment, error)
 
 	// Partitions yields every partition that the catalog knows, in order.

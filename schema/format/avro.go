@@ -139,8 +139,8 @@ func splitName(name, enclosing string) (namespace, short string) {
 	return enclosing, name
 }
 
-// avroCanonicalizer writes a schema as Avro's Java library does, so that spellings of one
-// schema get one text. It passes on what is malformed, for the parser to refuse.
+// avroCanonicalizer rewrites a schema as Avro's Java library prints it, so that equivalent schemas get the same text. It leaves
+// malformed parts unchanged for the parser to reject.
 type avroCanonicalizer struct {
 	sorted bool // sort the custom properties
 }

@@ -23,12 +23,12 @@ func (a *avroSchema) incompatibilities(writer language, b *Budget) []Problem {
 	return nil
 }
 
-// avroPromotions has the other types that a type can read.
+// avroPromotions maps a reader's type to the writer types that can be promoted to it.
 var avroPromotions = map[string][]string{
 	"long": {"int"}, "float": {"int", "long"}, "double": {"int", "long", "float"}, "bytes": {"string"}, "string": {"bytes"},
 }
 
-// matches compares two types without their contents. Only an alias needs the writer's namespace.
+// matches compares a reader's and a writer's type, ignoring nested types. Namespaces matter only when matching an alias.
 func (d avroDiff) matches(r, w *avro.SchemaNode) bool {
 	d.spendOnSearch((1 + len(r.Aliases)) * (16 + (len(r.Name)+len(w.Name))/4))
 	if r.Type != w.Type {

@@ -16,8 +16,8 @@ import (
 
 var errCutShort = errors.New("the payload is cut short, or was written with another schema")
 
-// avroSizeChecker walks a payload and counts its values before the library allocates
-// them. Nulls and empty records take no bytes, so a payload's length bounds nothing.
+// avroSizeChecker walks a payload and counts its values before the Avro library allocates them. Checking the payload's length
+// is not enough, because nulls and empty records encode as zero bytes.
 type avroSizeChecker struct {
 	Budget
 	forJSON bool // also count what only the conversion to JSON needs
@@ -145,7 +145,7 @@ func (a *avroSchema) checkPayload(m *avroSizeChecker, payload []byte) error {
 	return nil
 }
 
-// checkedBody returns a payload as the library reads it, once it is known to be within the bounds.
+// checkedBody checks a payload against the size limits, and returns it in the form that the Avro library decodes.
 func (a *avroSchema) checkedBody(m *avroSizeChecker, payload []byte) ([]byte, error) {
 	if a.root.Type == "bytes" {
 		// Confluent's serializers write such a value without its length.
@@ -242,7 +242,7 @@ func membersToJSON(b *Budget, n *avro.SchemaNode, members map[string]any) (any, 
 	return o, nil
 }
 
-// unionToJSON names the branch only where the bare value could encode as another one.
+// unionToJSON converts a union value to JSON. It adds the branch's name only if the bare value would be ambiguous.
 func unionToJSON(b *Budget, n *avro.SchemaNode, tagged map[string]any) (any, error) {
 	branch := branchOf(b, n, tagged)
 	tag := unionTagOf(branch)
@@ -258,7 +258,7 @@ func unionToJSON(b *Budget, n *avro.SchemaNode, tagged map[string]any) (any, err
 	return &object{keys: []string{tag}, values: map[string]any{tag: value}}, nil
 }
 
-// branchOf returns the branch that the only member of tagged names, or nil.
+// branchOf returns the union branch named by the single key of tagged, or nil.
 func branchOf(b *Budget, union *avro.SchemaNode, tagged map[string]any) *avro.SchemaNode {
 	for i := range union.Branches {
 		b.spendOnSearch(2 + len(union.Branches[i].Name)/32)

@@ -45,7 +45,7 @@ func (a *avroSchema) encode(text []byte, _ string) ([]byte, error) {
 // tagged. Its budget also bounds the search through nested unions.
 type avroFromJSON struct {
 	*Budget
-	inDefault bool // a default names no branch of a union, and has a decimal as bytes
+	inDefault bool // set while converting a field default, in which unions are untagged and decimals are bytes
 }
 
 func (r *avroFromJSON) convert(n *avro.SchemaNode, value any, depth int) (any, error) {
@@ -120,7 +120,7 @@ func (r *avroFromJSON) convertRecord(n *avro.SchemaNode, o *object, depth int) (
 			missing = prefixFieldPath(f.Name, fieldErrorf("it is missing, and has no default that fits its type"))
 		}
 	}
-	// A misspelled field is also a missing one, and the spelling is the better hint.
+	// Report unknown fields before missing ones: a misspelled field is both, and the first error is more helpful.
 	for _, key := range o.keys {
 		if _, ok := fields[key]; !ok {
 			return nil, prefixFieldPath(key, fieldErrorf("%s has no such field", abbreviate(n.Name)))
@@ -182,7 +182,8 @@ func (r *avroFromJSON) convertUntaggedUnion(n *avro.SchemaNode, value any, depth
 	return nil, cmp.Or(inner, fieldErrorf("expected %s, got %s", describeExpectedJSON(n), describeJSON(value)))
 }
 
-// scalarBranch returns the first branch that fits a scalar, or nil. A whole number prefers a branch that does not round it.
+// scalarBranch returns the first union branch that accepts a scalar, or nil. For an integer, it prefers a branch that holds the
+// value exactly.
 func (r *avroFromJSON) scalarBranch(n *avro.SchemaNode, value any) (rounding *avro.SchemaNode, rounded any) {
 	number, isNumber := value.(json.Number)
 	whole := isNumber && !strings.ContainsAny(string(number), ".eE") && !r.inDefault
@@ -246,7 +247,7 @@ func latin1Bytes(text string) ([]byte, bool) {
 	return raw, true
 }
 
-// commonNaN is the NaN of Java and Python. Go's has one more bit set.
+// commonNaN is the NaN bit pattern that Java and Python write. Go's math.NaN has one more bit set.
 var commonNaN = math.Float64frombits(0x7ff8 << 48)
 
 func avroNumber(n *avro.SchemaNode, text string) (any, bool) {

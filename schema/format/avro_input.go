@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/avro"
 )
 
-// The library gets a field's default, as JSON text, and its aliases under keys that it ignores.
-// It refuses some that Java's library accepts, and it expands defaults without a bound.
+// Keys that hide a field's default (as JSON text) and aliases from the Go Avro library. That library rejects some defaults and
+// aliases that Java accepts, and expands defaults without a size limit.
 const hiddenDefault, hiddenAliases = "hidden default", "hidden aliases"
 
 func defaultOf(f *avro.SchemaField) (text string, ok bool) {
@@ -33,8 +33,8 @@ func readAvroJSON(text string) (any, error) {
 // avroRequiredKeys has the key that each complex type needs.
 var avroRequiredKeys = map[string]string{"array": "items", "map": "values", "record": "fields", "error": "fields", "enum": "symbols", "fixed": "size"}
 
-// avroPreprocessor rewrites the result of avroCanonicalizer in place, so that the library accepts what Java's
-// does. It charges the library's work to the budget: each use of a name repeats its namespace.
+// avroPreprocessor rewrites avroCanonicalizer's output in place, so that the Go Avro library accepts the same schemas as
+// Java's. It also charges the budget for the library's work, which repeats the namespace at each use of a name.
 type avroPreprocessor struct {
 	*Budget
 	outline []string            // the names and types of the definition that is being read
@@ -94,7 +94,7 @@ func (in *avroPreprocessor) dropIgnored(o *object, own string) {
 	}
 }
 
-// rewriteNamedType replaces a definition that repeats an earlier one with its name.
+// rewriteNamedType rewrites a named type's definition. A duplicate of an earlier definition is replaced by its name.
 func (in *avroPreprocessor) rewriteNamedType(o *object, namespace string) any {
 	if own, ok := o.values["namespace"].(string); ok {
 		namespace = own

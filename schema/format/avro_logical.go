@@ -37,7 +37,7 @@ func (c timeType) example() string {
 	return time.Date(2026, 1, 31, 9, 30, 0, 0, time.UTC).Format(c.layout)
 }
 
-// format returns a count as text. It fails if the text would not parse back, as past the year 9999.
+// format formats a number of time units as text. It fails if the text would not parse back, such as after the year 9999.
 func (c timeType) format(count int64) (string, bool) {
 	var t time.Time
 	if perSecond := int64(time.Second / c.unit); perSecond > 0 {

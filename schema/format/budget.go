@@ -19,9 +19,9 @@ var (
 // ErrTooLarge is the error of a [ValueBudget] that has run out.
 var ErrTooLarge = fmt.Errorf("the value is too large: the limits are %d MiB and %d fields and elements", MaxValueBytes>>20, MaxValueItems)
 
-// Budget is the work and memory that one job may still use. A small input can expand through
-// names, paths, repeats, recursion or scales, so a job spends before it allocates. No clock
-// takes part, and an input gets the same answer on every machine. A Budget serves one goroutine.
+// Budget limits the work and memory of one operation. A small input can expand greatly through names, paths, repetition,
+// recursion or decimal scales, so callers charge the budget before they allocate. It counts steps instead of time, so results
+// are the same on every machine. It is not safe for concurrent use.
 type Budget struct {
 	steps, bytes int
 	errExhausted error
@@ -29,15 +29,15 @@ type Budget struct {
 	parent       *Budget // the enclosing job's budget, which is charged too
 }
 
-// NewBudget returns a budget that fails with over, which must not be nil.
+// NewBudget returns a budget whose Spend returns the error over once it is exhausted. over must not be nil.
 func NewBudget(steps, bytes int, over error) Budget {
 	return Budget{steps: steps, bytes: bytes, errExhausted: over}
 }
 
-// ValueBudget returns the budget for decoding one value, or for making its row. A step is a field or an element.
+// ValueBudget returns the budget for decoding one value or converting it to a table row. Each field or element costs a step.
 func ValueBudget() Budget { return NewBudget(MaxValueItems, MaxValueBytes, ErrTooLarge) }
 
-// Spend takes steps and bytes. Once either has run out, every call fails. A negative amount counts as an overflow.
+// Spend deducts steps and bytes. Once either is exhausted, every call fails. A negative amount is treated as an overflow.
 func (b *Budget) Spend(steps, bytes int) error {
 	if steps < 0 || bytes < 0 || steps > b.steps || bytes > b.bytes {
 		b.steps = -1

@@ -93,8 +93,8 @@ type importLoader struct {
 	pointedAt         map[string]bool // the names that occur in $ref targets
 }
 
-// Load finds the import with a URL as its name. A relative name matches the end of
-// the URL, because the library has resolved the $ref against the $id around it.
+// Load returns the import whose name is url. An import with a relative name matches a suffix of url, because the library has
+// already resolved the $ref against the enclosing $id.
 func (l *importLoader) Load(url string) (any, error) {
 	var best *Import
 	for i, candidate := range l.imports {
@@ -158,7 +158,7 @@ func (l *importLoader) prepareDocument(tree any, address string) any {
 // isModernDraft reports whether a draft is 2019-09 or later.
 func isModernDraft(draft string) bool { return strings.Contains(draft, "/draft/20") }
 
-// plainJSON turns objects into maps, and calls visit for each object and, with nil, for each boolean.
+// plainJSON converts ordered objects to maps. It calls visit(m) for each object and visit(nil) for each boolean.
 func plainJSON(tree any, visit func(map[string]any)) any {
 	switch v := tree.(type) {
 	case bool:
@@ -180,8 +180,8 @@ func plainJSON(tree any, visit func(map[string]any)) any {
 	return tree
 }
 
-// pattern compiles at its first use. A schema with a pattern that Go lacks the
-// syntax for, such as a lookahead, can thus be registered and can decode.
+// pattern is a regular expression that is compiled on first use. A schema that uses syntax that Go lacks, such as lookahead,
+// can therefore still be registered and used for decoding.
 type pattern struct {
 	text     string
 	compiled func() (*regexp.Regexp, error)
@@ -197,7 +197,7 @@ type patterns struct {
 	check *matcher
 }
 
-// A few bytes of a pattern can stand for a large set of characters, which is slow to build.
+// Limits on regex patterns. Even a short pattern can denote a large character class, which is slow to build.
 const maxPatternBytes, maxCheckedPatterns = 2 << 10, 50
 
 func (all patterns) parse(text string) (jsonschema.Regexp, error) {
@@ -205,7 +205,7 @@ func (all patterns) parse(text string) (jsonschema.Regexp, error) {
 	if p := known[text]; p != nil {
 		return p, nil
 	}
-	// Adjacent escapes overlap in the expression, so it takes two rounds.
+	// Replace twice, because one pass misses the second of two adjacent \u escapes.
 	inGo := unicodeEscape.ReplaceAllString(unicodeEscape.ReplaceAllString(text, `$1\x{$2}`), `$1\x{$2}`)
 	var err error
 	if len(known) < maxCheckedPatterns && len(text) <= maxPatternBytes && !strings.Contains(text, "(?") {
@@ -237,7 +237,7 @@ func (p *pattern) MatchString(s string) bool { return p.check.match(p, s) }
 type matcher struct {
 	*Budget
 	paid map[*pattern]bool
-	// discount divides the worst case of a match, which is far above the usual one.
+	// discount is the divisor applied to a match's worst-case cost, since typical matches are far cheaper.
 	discount int
 }
 
@@ -261,7 +261,7 @@ func (j *jsonSchema) normalized(*Budget) string {
 	return string(appendJSON(nil, tree, true))
 }
 
-// decode does not validate: JSON is readable without its schema.
+// decode returns the payload as compact JSON. It does not validate, because JSON is readable without its schema.
 func (j *jsonSchema) decode(payload []byte) ([]byte, error) { return compact(payload) }
 
 func (j *jsonSchema) encode(text []byte, _ string) ([]byte, error) {
@@ -278,8 +278,8 @@ func (j *jsonSchema) encode(text []byte, _ string) ([]byte, error) {
 	return appendJSON(nil, tree, false), nil
 }
 
-// countVisits makes each subschema count its visits, because nested anyOf and allOf take
-// exponential time. The validator calls a format before it enters other subschemas.
+// countVisits makes the validator charge the budget for each subschema visit, because nested anyOf and allOf can take
+// exponential time. It hooks into the format check, which the validator runs before it enters nested subschemas.
 func (j *jsonSchema) countVisits(s *jsonschema.Schema, seen map[*jsonschema.Schema]bool) {
 	if seen[s] {
 		return
@@ -322,7 +322,7 @@ func deepestValidationError(err error) error {
 	if !ok {
 		return err
 	}
-	vague := func(e *jsonschema.ValidationError) int { // a wrong type is often just another branch
+	vague := func(e *jsonschema.ValidationError) int { // a type mismatch often only means that another union branch was intended
 		if _, ok := e.ErrorKind.(*kind.Type); ok {
 			return 1
 		}

@@ -29,8 +29,8 @@ func (t schemaTerm) branches() []*subschema {
 	return t.AnyOf
 }
 
-// jsonDiff checks that a reader accepts every value that a writer accepts. Like
-// Confluent's registry, it takes the branches of a oneOf to exclude each other.
+// jsonDiff checks that a reader's JSON Schema accepts every value that a writer's accepts. Like Confluent's registry, it
+// assumes that the branches of a oneOf are mutually exclusive.
 type jsonDiff struct {
 	matcher
 	deepest int                         // the most pairs that were open at once
@@ -77,7 +77,7 @@ func (d *jsonDiff) compareSchemas(r, w *subschema) []Problem {
 	return d.compareTermLists(d.terms(r), d.terms(w))
 }
 
-// compareTermLists needs, for each term of the reader, one term of the writer that implies it.
+// compareTermLists checks that each constraint of the reader's schema is implied by a constraint of the writer's.
 func (d *jsonDiff) compareTermLists(readers, writers []schemaTerm) (problems []Problem) {
 	uncovered := func(r schemaTerm) bool {
 		return !slices.ContainsFunc(writers, func(w schemaTerm) bool { return len(d.compareMemoized(r, w)) == 0 })
@@ -149,7 +149,8 @@ func (d *jsonDiff) compare(r, w schemaTerm) (problems []Problem) {
 	return problems
 }
 
-// nextMatch searches from the last match on, so that long lists in the same order take linear time.
+// nextMatch looks for a reader branch that accepts w. It starts at the previous match, so equally ordered lists take linear
+// time.
 func (d *jsonDiff) nextMatch(readers []*subschema, w *subschema, at *int) bool {
 	for range readers {
 		if *at = (*at + 1) % len(readers); len(d.compareSchemas(readers[*at], w)) == 0 {

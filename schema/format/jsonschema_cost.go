@@ -13,7 +13,7 @@ import (
 type jsonCost struct {
 	*Budget
 	modern               bool
-	byLength             map[int]int     // how many paths have a length; only those are compared byte by byte
+	byLength             map[int]int     // number of paths of each length; only paths of equal length are compared byte by byte
 	ids, resources, size int             // resources is the cost of a search through the ids that are URLs, and size the bytes of all paths
 	unindexed            map[[2]any]bool // targets of $ref outside the definitions, with the id around them
 }

@@ -88,7 +88,7 @@ func (r *jsonRepair) repairKeyword(s map[string]any, key string, resource map[st
 	}
 }
 
-// dedupeList removes the repeats from an enum or a list of names. It deletes an empty list, and reports that.
+// dedupeList removes duplicates from the enum or name list s[key]. If the list is empty, it deletes the key and returns true.
 func dedupeList(s map[string]any, key string) (empty bool) {
 	list, ok := s[key].([]any)
 	if ok && len(list) == 0 {
@@ -109,7 +109,7 @@ func dedupeList(s map[string]any, key string) (empty bool) {
 
 var plainAnchor = regexp.MustCompile(`^[A-Za-z][-\w.]*$`)
 
-// anchorFor returns a name that the compiler takes as an anchor. Generators write ids like "#/properties/a".
+// anchorFor converts a URL fragment to a valid anchor name. Schema generators emit ids like "#/properties/a", which are not.
 func anchorFor(fragment string) string {
 	return cmp.Or(plainAnchor.FindString(fragment), fmt.Sprintf("x%x", fragment))
 }
@@ -137,8 +137,8 @@ func (r *jsonRepair) dedupeIDs(s map[string]any, base *url.URL) *url.URL {
 	return base
 }
 
-// resolveRef resolves a pointer against the whole document if its resource lacks the first key.
-// If the document lacks that too, it is an id. "$defs" also finds "definitions".
+// resolveRef repairs a $ref's JSON pointer. If the enclosing resource lacks the pointer's first key, it tries the document
+// root, and then treats the pointer as an id. "$defs" also matches "definitions".
 func (r *jsonRepair) resolveRef(ref string, resource map[string]any) string {
 	fragment, local := strings.CutPrefix(ref, "#")
 	first, rest, _ := strings.Cut(strings.TrimPrefix(fragment, "/"), "/")

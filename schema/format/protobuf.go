@@ -22,8 +22,8 @@ const rootFile = "default"
 type protoSchema struct {
 	file  linker.Result
 	files linker.Files // with all direct and indirect imports
-	// verbatim is the text of a schema that needed relaxForLinking. Its descriptor lacks options,
-	// so it is not printed.
+	// verbatim is the original text of a schema that compiled only after relaxForLinking. It is used instead of printing the
+	// descriptor, which has lost options.
 	verbatim     string
 	declarations int // the number of declarations in all files
 }
@@ -102,7 +102,7 @@ func (c *protoCompiler) load(name string) (file linker.File, err error) {
 	return file, err
 }
 
-// compile takes a descriptor through its .proto text, because only text gets all of the compiler's checks.
+// compile compiles one file. A descriptor is first printed as .proto text, because the compiler fully checks only text.
 func (c *protoCompiler) compile(name, text string) (_ linker.Result, err error) {
 	defer recoverAsError(&err) // some of the compiler's checks panic, and a lenient retry may still succeed
 	descriptor, err := c.readDescriptor(name, text)
@@ -159,9 +159,8 @@ func (c *protoCompiler) link(parsed parser.Result, symbols *linker.Symbols) (lin
 	return file, err
 }
 
-// readDescriptor returns nil for ordinary .proto text. Confluent's registry prints
-// a descriptor's maps as messages with the option map_entry. A compiler refuses
-// that text, so it is read as a descriptor too.
+// readDescriptor decodes text as a file descriptor, or returns nil for ordinary .proto text. Text with map_entry messages,
+// which Confluent's registry prints but compilers reject, is also converted to a descriptor.
 func (c *protoCompiler) readDescriptor(name, text string) (*descriptorpb.FileDescriptorProto, error) {
 	if raw, err := base64.StdEncoding.DecodeString(text); err == nil {
 		c.mustSpend(len(raw)/4, 0)

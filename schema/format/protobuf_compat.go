@@ -64,7 +64,7 @@ func (d *protoDiff) compareMessage(r, w pr.MessageDescriptor) {
 	d.mustSpend(1+r.Fields().Len()+w.Fields().Len()+r.Messages().Len()+w.Messages().Len(), 1024)
 	d.spendOnSearch(r.Oneofs().Len() * w.Fields().Len())
 	read, written := byNumber(r), byNumber(w)
-	// first holds, for each oneof of the reader, the writer's form of its first old member.
+	// first maps each oneof of the reader to the writer's field for the first member that both schemas have.
 	first := map[pr.OneofDescriptor]pr.FieldDescriptor{}
 	kept := map[pr.OneofDescriptor]bool{} // the writer's oneofs of which the reader has a member
 	for _, rf := range toSlice(r.Fields()) {
@@ -97,7 +97,7 @@ func (d *protoDiff) compareMessage(r, w pr.MessageDescriptor) {
 	d.compareMessages(r.Messages(), w.Messages())
 }
 
-// wireClass is equal for scalar types that can read each other's bytes.
+// wireClass returns the same string for scalar types that are wire-compatible with each other.
 func wireClass(f pr.FieldDescriptor) string {
 	switch f.Kind() {
 	case pr.Int32Kind, pr.Int64Kind, pr.Uint32Kind, pr.Uint64Kind, pr.BoolKind, pr.EnumKind:

@@ -53,8 +53,8 @@ func (c *protoCompiler) chargeForParsing(text string) (string, error) {
 	return out.String() + text, nil
 }
 
-// chargeForLinking charges the budget for the linker. The linker builds the full name of each
-// declaration, and looks for each name that one uses in every enclosing scope of every visible file.
+// chargeForLinking charges the budget for linking file. The linker builds each declaration's full name, and looks up each
+// referenced name in every enclosing scope of every visible file.
 func (c *protoCompiler) chargeForLinking(file *descriptorpb.FileDescriptorProto) {
 	visible := 1 + len(file.Dependency) + c.publicImports
 	c.publicImports += len(file.PublicDependency)

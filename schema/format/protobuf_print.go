@@ -161,7 +161,7 @@ func (p *protoPrinter) members(m pr.MessageDescriptor) {
 	p.reserved(ranges, m.ReservedNames())
 	fields := toSlice(m.Fields())
 	nested := standaloneMessages(m.Messages(), m.Extensions(), fields...)
-	// A map or a group takes an index among the nested messages, so it must keep its place between them.
+	// Keep map and group fields in place among nested messages: they declare messages, so moving them changes message indexes.
 	movable := len(nested) == m.Messages().Len() || len(nested) == 0 && !slices.ContainsFunc(fields, func(f pr.FieldDescriptor) bool { return f.Kind() == pr.GroupKind })
 	if p.normalize && movable {
 		slices.SortFunc(fields, func(a, b pr.FieldDescriptor) int { return cmp.Compare(a.Number(), b.Number()) })
@@ -189,7 +189,7 @@ func (p *protoPrinter) members(m pr.MessageDescriptor) {
 	p.declarations(m, nested)
 }
 
-// oneofOf ignores the oneof that a descriptor makes up for proto3's "optional".
+// oneofOf returns the oneof that contains f, or nil. It ignores the synthetic oneof of a proto3 optional field.
 func oneofOf(f pr.FieldDescriptor) pr.OneofDescriptor {
 	if oneof := f.ContainingOneof(); oneof != nil && !oneof.IsSynthetic() {
 		return oneof
@@ -378,7 +378,7 @@ func (p *protoPrinter) assignments(m pr.Message, sign string, extension func(pr.
 	return list
 }
 
-// value writes a constant. Package prototext varies its output on purpose, so it cannot give a stable text.
+// value formats an option's value. It avoids package prototext, whose output is deliberately unstable.
 func (p *protoPrinter) value(f pr.FieldDescriptor, value pr.Value) string {
 	switch v := value.Interface().(type) {
 	case string:

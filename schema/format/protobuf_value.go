@@ -19,7 +19,7 @@ import (
 	"google.golang.org/protobuf/types/dynamicpb"
 )
 
-// readIndexes returns the message that a payload's indexes name, and the bytes after them.
+// readIndexes decodes the Confluent message indexes that start a payload. It returns their message and the remaining bytes.
 func (p *protoSchema) readIndexes(payload []byte) (pr.MessageDescriptor, []byte, error) {
 	count, n := binary.Varint(payload)
 	if n <= 0 || count < 0 || count > MaxDepth {
@@ -105,8 +105,8 @@ func (p *protoSchema) message(name string) (pr.MessageDescriptor, error) {
 	return nil, fmt.Errorf("the schema has no message %s: it has %s", name, strings.Join(names, ", "))
 }
 
-// protoSizeChecker walks a payload and counts its values before the library allocates them.
-// It also enters each Any, which the library's own limit on depth does not.
+// protoSizeChecker walks a payload and counts its values before the Protobuf library allocates them. It also descends into
+// google.protobuf.Any values, which the library's own depth limit does not cover.
 type protoSizeChecker struct {
 	Budget
 	schema *protoSchema
@@ -173,7 +173,7 @@ func (m *protoSizeChecker) checkMessage(d pr.MessageDescriptor, payload []byte, 
 	return nil
 }
 
-// findField returns nil for an unknown field. The compiler's descriptors search their lists from the start.
+// findField returns the field with that number, or nil. The lookup is a linear search in the compiler's descriptors.
 func (m *protoSizeChecker) findField(d pr.MessageDescriptor, number pr.FieldNumber) pr.FieldDescriptor {
 	m.spendOnSearch(d.Fields().Len())
 	if f := d.Fields().ByNumber(number); f != nil || d.ExtensionRanges().Len() == 0 {

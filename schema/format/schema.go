@@ -119,7 +119,7 @@ func joinPath(parent, child string) string {
 // schema, because another registry or an earlier release may have accepted it.
 func Parse(source Source) (*Schema, error) { return ParseWithBudget(nil, source, true) }
 
-// ParseWithBudget is Parse that also charges the budget job, unless job is nil.
+// ParseWithBudget is like Parse, but also charges the work to job if job is not nil.
 func ParseWithBudget(job *Budget, source Source, registered bool) (_ *Schema, err error) {
 	defer recoverAsError(&err)
 	b := job.subBudget(errSchemaTooLarge)
@@ -142,7 +142,7 @@ func ParseWithBudget(job *Budget, source Source, registered bool) (_ *Schema, er
 		err = fmt.Errorf("the schema type %q is not AVRO, PROTOBUF or JSON", source.Type)
 	}
 	if err == nil {
-		// Text must parse again, and can be longer than the source.
+		// Check the canonical text too: it can be longer than the source, and must remain parseable.
 		err = checkText(s.text)
 	}
 	if err != nil {
@@ -194,7 +194,7 @@ func flattenImports(root Source, b *Budget) ([]Import, error) {
 	return list, visit(root)
 }
 
-// abortPanic is a panic that leaves a library's recursion from one of our callbacks.
+// abortPanic is the panic value with which our callbacks abort a library's recursion.
 type abortPanic struct{ error }
 
 // recoverAsError turns a panic into an error. It also keeps a library's panic on malformed
@@ -212,9 +212,8 @@ func recoverAsError(err *error) {
 // Type returns the schema's language.
 func (s *Schema) Type() Type { return s.kind }
 
-// Text returns the schema as a registry stores and serves it: compact JSON, or a
-// .proto file without comments, unless only Confluent's parser accepts that file.
-// Parsing it gives the same Text.
+// Text returns the schema as the registry stores and serves it: compact JSON, or a .proto file without comments. A .proto file
+// that only Confluent's lenient parser accepts is kept verbatim. Parsing the result gives the same Text.
 func (s *Schema) Text() string { return s.text }
 
 // Normalized is like Text, and also sorts the parts that have no meaningful order. It also
@@ -279,7 +278,7 @@ func Incompatibilities(reader, writer *Schema) []Problem {
 	return CompareWithBudget(nil, reader, writer)
 }
 
-// CompareWithBudget is Incompatibilities that also charges the budget job, unless job is nil.
+// CompareWithBudget is like Incompatibilities, but also charges the work to job if job is not nil.
 func CompareWithBudget(job *Budget, reader, writer *Schema) []Problem {
 	if reader.kind != writer.kind {
 		return []Problem{{Reason: fmt.Sprintf("the reader's schema is %s, and the writer's is %s", reader.kind, writer.kind)}}

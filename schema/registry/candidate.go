@@ -54,7 +54,7 @@ func (s *State) parseCandidate(subject string, in Schema, normalize, deleted boo
 		c.loose = true
 		slices.SortStableFunc(c.References, byName)
 	} else if c.Type == format.Protobuf {
-		// A descriptor has lost the comments and the layout of its file.
+		// Detect a base64 Protobuf descriptor, which lacks the comments and layout of its source file.
 		_, err := base64.StdEncoding.DecodeString(in.Text)
 		c.loose = err == nil
 	}
@@ -74,7 +74,8 @@ func (s *State) parse(schema Schema, registered bool) (*format.Schema, error) {
 	return format.ParseWithBudget(s.budget, source, registered)
 }
 
-// buildSource builds each import once, so that a diamond of references does not grow exponentially.
+// buildSource returns schema with its imports resolved. It caches them in built, so that shared references do not take
+// exponential time.
 func (s *State) buildSource(schema Schema, built map[int]*format.Source) (format.Source, error) {
 	out := format.Source{Type: schema.Type, Text: schema.Text}
 	for _, ref := range schema.References {
@@ -154,8 +155,8 @@ func (s *State) CheckCompatibility(subject string, number int, in Schema, normal
 	return s.incompatibilities(c, s.EffectiveSettings(subject).Level, versions), nil
 }
 
-// incompatibilities compares a candidate with the last of the versions, or with all under a transitive
-// level. It returns the problems with the highest version that has any.
+// incompatibilities compares a new schema with the latest of versions, or with all of them if level is transitive. It returns
+// the problems found with the newest incompatible version.
 func (s *State) incompatibilities(c candidateSchema, level Level, versions []Version) (out []string) {
 	for _, v := range slices.Backward(versions) {
 		if level == "NONE" {

@@ -25,10 +25,10 @@ const (
 	ClearMode     Op = "clear mode"
 )
 
-// Repeatable reports whether a change that may have been made can be made again, with the same answer.
+// Repeatable reports whether the operation is idempotent, and so can be retried when its outcome is unknown.
 func (o Op) Repeatable() bool { return o == Register || o == SetConfig || o == SetMode }
 
-// Change is what a client asks for.
+// Change is a client's request to modify the registry.
 type Change struct {
 	Op      Op     `json:"op"`
 	Subject string `json:"subject"` // "" for the settings of the registry
@@ -100,7 +100,7 @@ func (s *State) register(c Change, t IDContext) (Decision, error) {
 	if err != nil {
 		return Decision{}, err
 	}
-	// Serializers register their schema at every start, so a known one passes in every mode.
+	// An already registered schema is accepted in every mode, because serializers register theirs at every start.
 	if v := in.known; v.Number != 0 {
 		return Decision{Outcome: Outcome{ID: v.ID, Versions: []int{v.Number}}}, nil
 	}
@@ -196,7 +196,7 @@ func (s *State) deleteVersion(c Change) (Decision, error) {
 	return s.deleteVersions(c, []Version{v})
 }
 
-// deleteVersions deletes versions of one subject, unless a version that stays refers to one.
+// deleteVersions deletes versions of one subject. It fails if a remaining version references any of them.
 func (s *State) deleteVersions(c Change, versions []Version) (Decision, error) {
 	r := &Record{Kind: kindDelete, Subject: c.Subject}
 	if c.Permanent {

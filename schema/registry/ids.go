@@ -7,11 +7,11 @@ import (
 	"strandline/internal/cluster"
 )
 
-// reservedIDsAhead is the fewest ids that are reserved beyond the one in use. That many schemas can
-// be registered while the store is down.
+// reservedIDsAhead is the minimum number of schema ids reserved in advance. That many schemas can be registered while the
+// object store is unavailable.
 const reservedIDsAhead = 1000
 
-// ErrReservationNotStored means that a registration must wait until the store has the log's last reservation.
+// ErrReservationNotStored means that a registration must wait until the latest id reservation is in the object store.
 var ErrReservationNotStored = errors.New("the object store does not have the reservation of schema ids yet")
 
 // IDContext is what the leader knows about schema ids from outside its log, which may have lost its tail.
@@ -22,8 +22,8 @@ type IDContext struct {
 	Tiered bool
 	// Stored is the end offset of the uploaded records.
 	Stored cluster.Offset
-	// LocalStart is the first offset on the leader's disk. Local records never expire, so
-	// it is above 0 only where the log has continued from the store. Records may be lost there.
+	// LocalStart is the first offset on the leader's disk. Local records never expire, so it is above 0 only if the log was
+	// resumed from the object store, in which case records just before it may have been lost.
 	LocalStart cluster.Offset
 }
 
@@ -46,7 +46,7 @@ func (i *idAllocator) reserve(offset cluster.Offset, r Record) {
 	}
 }
 
-// reservedLimit returns the end of the ids that the records below an offset reserve.
+// reservedLimit returns the upper limit of the schema ids reserved by records before the given offset.
 func (i *idAllocator) reservedLimit(below cluster.Offset) (limit int) {
 	for _, r := range i.reservations {
 		if r.offset < below {
@@ -56,8 +56,8 @@ func (i *idAllocator) reservedLimit(below cluster.Offset) (limit int) {
 	return limit
 }
 
-// allocate returns an id for a new schema: want, or else the next one. It returns a record
-// instead if that must be in the log first.
+// allocate returns an id for a new schema: want if set, or else the next free id. If ids must be reserved first, it instead
+// returns the reservation record to append.
 func (i *idAllocator) allocate(want int, t IDContext) (id int, first *Record, err error) {
 	reserved := i.reservedLimit(math.MaxInt64)
 	if t.LocalStart > i.skippedAt {

@@ -17,7 +17,7 @@ type reviewResult struct {
 	problems []string
 }
 
-// reviewInputs is all that a review reads from the state, since an id keeps its meaning (R2).
+// reviewInputs holds the mutable state that Review depends on. Schemas are left out, since an id's schema never changes (R2).
 type reviewInputs struct {
 	settings Settings
 	live     []Version
@@ -30,8 +30,8 @@ func (s *State) reviewInputsOf(c Change) (reviewInputs, error) {
 	return reviewInputs{settings, copyVersions(s.subjects[c.Subject], false), offered}, err
 }
 
-// Review does all the parsing and comparing that a change needs. Decide takes
-// the result without parsing, also on a later state.
+// Review does the schema parsing and compatibility checks for a change, and attaches the result to it. Decide can then use that
+// result without parsing, even on a later state.
 func (s *State) Review(c Change) (Change, error) {
 	if err := checkSubject(c.Subject); err != nil || c.Op != Register {
 		return c, err

@@ -20,7 +20,7 @@ func (l Level) transitive() bool { return strings.HasSuffix(string(l), "_TRANSIT
 // Mode says which changes a subject accepts.
 type Mode string
 
-// The modes. The registry's readOnlyOverride beats the mode of every subject.
+// Registry and subject modes. readOnlyOverride, when set on the registry, overrides every subject's mode.
 const (
 	readWrite        Mode = "READWRITE"
 	readOnly         Mode = "READONLY"

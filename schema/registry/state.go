@@ -97,8 +97,8 @@ func New() *State {
 	}
 }
 
-// Clone returns a state that may change while others read s. Afterwards s may not change, nor
-// be cloned again. The two share entries, versions and lists, so Apply replaces those or appends to them.
+// Clone returns a copy that may be modified while others read s. After that, s must not be modified or cloned again. The copy
+// shares entries, versions and lists with s, so Apply only replaces or appends to them.
 func (s *State) Clone() *State {
 	return &State{subjects: maps.Clone(s.subjects), entries: maps.Clone(s.entries), byDigest: maps.Clone(s.byDigest), settings: maps.Clone(s.settings), ids: s.ids}
 }

@@ -25,12 +25,12 @@ func newQueues() queryQueues {
 	return queryQueues{
 		{0, 0, tokens(unlimited), tokens(unlimited)},
 		{format.SchemaSteps / 8, format.SchemaBytes / 8, tokens(unlimited), tokens(4)},
-		// Half of the listener's 64 requests stay free for cheaper queries.
+		// Admit only 32 costly queries, so that half of the listener's 64 request slots stay free for cheaper ones.
 		{format.SchemaSteps * 8, format.SchemaBytes * 24, tokens(32), tokens(1)},
 	}
 }
 
-// run starts a query again in the next queue whenever its budget runs out.
+// run runs a query in the cheapest queue, and reruns it in the next larger one whenever its budget runs out.
 func (qs queryQueues) run(ctx context.Context, s *registry.State, query func(*registry.State) error) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()

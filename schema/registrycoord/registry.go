@@ -39,7 +39,7 @@ type Config struct {
 	HasStore func(context.Context) (bool, error)
 	// Stored returns the end offset of the uploaded records.
 	Stored func(cluster.TopicPartition) cluster.Offset
-	// Upload begins to upload all records, and returns what has hindered that, or "".
+	// Upload starts uploading all records to the object store. It returns the reason that uploads are held up, or "".
 	Upload func(context.Context, cluster.TopicPartition) string
 	Now    func() time.Time
 }
@@ -74,8 +74,8 @@ func (r *Registry) InUse() bool {
 	return exists
 }
 
-// Read calls query with the current state (L1), and returns its error. query may not change the state.
-// A query that parses is called several times, and the last call counts.
+// Read calls query with the up-to-date state (L1), and returns its error. query must not modify the state. A query that parses
+// schemas may be rerun with larger budgets, and only its last run counts.
 func (r *Registry) Read(ctx context.Context, query func(*registry.State) error) error {
 	if err := retry(ctx, requestTimeout, r.catchUp); err != nil {
 		return err
@@ -83,8 +83,8 @@ func (r *Registry) Read(ctx context.Context, query func(*registry.State) error) 
 	return r.runQuery(ctx, query)
 }
 
-// ReadByID is Read for a query about an id. An id never changes its meaning, so one
-// that this broker knows is served also while the log has no leader.
+// ReadByID is like Read for a query about one schema id. An id's schema never changes, so an id that this broker already knows
+// is served even while the partition has no leader.
 func (r *Registry) ReadByID(ctx context.Context, id int, query func(*registry.State) error) error {
 	if s, _ := r.current(); s.VersionsWithID(id, true) == nil {
 		return r.Read(ctx, query)
@@ -93,7 +93,7 @@ func (r *Registry) ReadByID(ctx context.Context, id int, query func(*registry.St
 	return r.runQuery(ctx, query)
 }
 
-// current returns a state that no longer changes, and the end of its replay.
+// current returns an immutable snapshot of the registry's state, and the log position that it reflects.
 func (r *Registry) current() (*registry.State, replayPosition) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -110,7 +110,7 @@ func (r *Registry) Change(ctx context.Context, c registry.Change) (out registry.
 	err := retry(ctx, requestTimeout, func(ctx context.Context) error {
 		at, exists, err := r.findLeader(ctx)
 		if err == nil && !exists {
-			// A change that is refused or has no effect needs no topic.
+			// Avoid creating the topic for a change that would be rejected or have no effect.
 			var d registry.Decision
 			err := r.queues.run(ctx, registry.New(), func(s *registry.State) (err error) {
 				d, err = s.Decide(c, registry.IDContext{})
@@ -155,7 +155,7 @@ func retry(ctx context.Context, limit time.Duration, attempt func(context.Contex
 		if err == nil || errors.As(err, new(*registry.Error)) {
 			return err
 		}
-		if cause == nil || ctx.Err() == nil { // the deadline hides the cause
+		if cause == nil || ctx.Err() == nil { // keep the earlier error, which says more than a timeout
 			cause = err
 		}
 		if !chans.Sleep(ctx, pause) {
@@ -181,7 +181,8 @@ func (r *Registry) findLeader(ctx context.Context) (at leadership, exists bool, 
 	}
 	var notOwn error
 	if !r.InUse() {
-		// A recovery marks the image before it takes the store over, so the image is read last.
+		// Check the object store before reading the metadata: a recovery is recorded in the metadata before it claims the
+		// store.
 		if _, notOwn = r.cfg.HasStore(ctx); notOwn == nil {
 			notOwn = r.cfg.CatchUp(ctx)
 		}
@@ -204,7 +205,7 @@ func (r *Registry) findLeader(ctx context.Context) (at leadership, exists bool, 
 	return leadership{t.ID, t.Partitions[0].Leader, t.Partitions[0].LeaderEpoch, t.Tiered}, true, nil
 }
 
-// createTopic always returns an error, which is one to retry if the topic now exists.
+// createTopic creates the registry's topic. It returns an error even on success, so that the caller retries its request.
 func (r *Registry) createTopic(ctx context.Context) error {
 	tiered, err := r.cfg.HasStore(ctx)
 	if err != nil {
@@ -220,8 +221,8 @@ func (r *Registry) createTopic(ctx context.Context) error {
 	return errors.New(cluster.SchemasTopic + " is being created")
 }
 
-// EnsureTopicTiered returns once the topic is tiered or absent. It is for the start of a broker with
-// a store: the topic may be older than that setting, and no further change may come.
+// EnsureTopicTiered blocks until the registry's topic is tiered or known not to exist. A broker with an object store calls it
+// at startup, because the topic may predate the store and no later schema change may come to enable tiering.
 func (r *Registry) EnsureTopicTiered(ctx context.Context) {
 	for pause := retryMax; ctx.Err() == nil; pause = min(2*pause, time.Minute) {
 		if t, exists := r.cfg.Image().Topic(cluster.SchemasTopic); !exists || t.Tiered || !t.Internal {
@@ -232,7 +233,7 @@ func (r *Registry) EnsureTopicTiered(ctx context.Context) {
 	}
 }
 
-// tryEnableTiering switches the tier on if the cluster has got a store. After a failure, the next change tries again.
+// tryEnableTiering enables tiering for the topic if the cluster has an object store. The next change retries a failure.
 func (r *Registry) tryEnableTiering(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout/5)
 	defer cancel()

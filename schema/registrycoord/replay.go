@@ -49,7 +49,7 @@ func (r *Registry) catchUp(ctx context.Context) error {
 	return r.replayTo(ctx, at)
 }
 
-// replayTo brings the state to a leader's high watermark. What it has read stays after an error.
+// replayTo applies the leader's log up to its high watermark. Records applied before an error are kept.
 func (r *Registry) replayTo(ctx context.Context, at leadership) error {
 	leave, err := acquire(ctx, r.replaying)
 	if err != nil {

@@ -164,7 +164,7 @@ func (c *call) parsePath(pattern, parts []string) (err error) {
 	return nil
 }
 
-// authorize checks a route's operation: on the subject, or else for a change on the cluster.
+// authorize checks the caller's ACLs for op on the subject. A change without a subject is checked against the cluster.
 func (c *call) authorize(ctx context.Context, method string, op access.Operation) error {
 	switch {
 	case method == http.MethodGet && c.version > 0 && !c.mayDescribe(c.subject):

@@ -24,7 +24,8 @@ type schemaRequest struct {
 	RuleSet  any   `json:"ruleSet"`
 }
 
-// readSchema reads the body's schema. Refusals quote referenced schemas, so the caller must be allowed to read those.
+// readSchema decodes the schema in the request body. The caller must be allowed to read the schemas that it references, because
+// error messages can quote them.
 func (c *call) readSchema() (in schemaRequest, _ error) {
 	if err := c.decode(&in); err != nil {
 		return in, err
@@ -48,7 +49,7 @@ func (c *call) readSchema() (in schemaRequest, _ error) {
 	return in, nil
 }
 
-// isEmptyJSON reports whether a decoded JSON value says nothing. Clients send such values for features that they do not use.
+// isEmptyJSON reports whether a decoded JSON value is empty. Clients send empty values for features that they do not use.
 func isEmptyJSON(value any) bool {
 	switch v := value.(type) {
 	case map[string]any:
@@ -64,7 +65,7 @@ func isEmptyJSON(value any) bool {
 	return value == nil || value == "" || value == false
 }
 
-// submitChange makes a change of the path's subject, and audits it.
+// submitChange applies a change to the subject named in the URL path, and writes it to the audit log.
 func (c *call) submitChange(ctx context.Context, change registry.Change) (registry.Outcome, error) {
 	change.Subject = c.subject
 	out, err := c.registry.Change(ctx, change)

@@ -56,7 +56,7 @@ func (c *call) referrers(s *registry.State, v registry.Version) (any, error) {
 	return paged(c, slices.Compact(ids)), nil
 }
 
-// visibleVersions leaves out the versions that the caller may not describe, and unless deleted the soft-deleted ones.
+// visibleVersions returns the versions that the caller may describe. It includes soft-deleted ones only if deleted is set.
 func (c *call) visibleVersions(all []registry.Version, deleted bool) (out []registry.Version) {
 	for _, v := range all {
 		if (deleted || !v.Deleted) && c.mayDescribe(v.Subject) {

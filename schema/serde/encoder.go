@@ -75,7 +75,7 @@ func Version(ctx context.Context, registry *sr.Client, subject string, version i
 	return found, nil
 }
 
-// lacksQuotes reports whether bare text would fit the schema as a string.
+// lacksQuotes reports whether text would match the schema if it were quoted as a JSON string.
 func (e *Encoder) lacksQuotes(text []byte) bool {
 	if text = bytes.TrimSpace(text); bytes.IndexAny(text, `{["`) == 0 {
 		return false

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 )
 
-// UnavailableError is a registry that did not answer, failed, or refused the login or the right to read.
+// UnavailableError reports that the registry did not answer, failed, or denied authentication or read access.
 type UnavailableError struct {
 	Status int // the HTTP status, or 0 without a response
 	Err    error
@@ -34,7 +34,7 @@ func NotFound(err error) bool {
 	return ok && answer.ErrorCode/100 == http.StatusNotFound
 }
 
-// Explain shortens an error of the registry's client for people.
+// Explain turns an error from the registry client into a short, human-readable one.
 func Explain(err error) error {
 	if errors.As(err, new(*UnavailableError)) {
 		return err // the error is already readable

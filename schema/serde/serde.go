@@ -17,19 +17,19 @@ import (
 
 const (
 	headerBytes = 5
-	// Int64Bytes is the size of a plain 64-bit number. Most such numbers start like a frame.
+	// Int64Bytes is the size of a plain 64-bit integer. Most start with a zero byte, and so look like Confluent's framing.
 	Int64Bytes = 8
-	// cacheBytes bounds the text of the cached schemas. Each also counts entryBytes.
+	// cacheBytes bounds the total text size of cached schemas. entryBytes is the overhead counted for each schema.
 	cacheBytes, entryBytes = 16 << 20, 4 << 10
-	// A failed id is remembered briefly, because many plain numbers start with a zero byte.
+	// Failed schema lookups are cached briefly, because many plain numbers start with a zero byte and look like framed data.
 	failureTTL, maxFailures = 2 * time.Second, 10_000
 )
 
 // ErrNotFramed is the error for data that does not start with a schema id.
 var ErrNotFramed = errors.New("it does not start with a zero byte and a schema id")
 
-// Split returns the schema id and the payload of framed data. A small number is not framed,
-// although it seems to have the id 0.
+// Split returns the schema id and payload of Confluent-framed data. A small plain integer, which would appear to have schema id
+// 0, is reported as not framed.
 func Split(data []byte) (id int, payload []byte, framed bool) {
 	if len(data) < headerBytes || data[0] != 0 || binary.BigEndian.Uint32(data[1:]) > math.MaxInt32 {
 		return 0, nil, false
@@ -79,7 +79,7 @@ func (c *Codec) Decode(ctx context.Context, data []byte) (id int, text []byte, e
 	return id, text, nil
 }
 
-// Message returns the full name of the Protobuf message in data that has decoded, or "".
+// Message returns the full Protobuf message name of data that Decode has accepted, or "".
 func (c *Codec) Message(ctx context.Context, data []byte) string {
 	id, payload, _ := Split(data)
 	schema, err := c.Schema(ctx, id)
@@ -195,7 +195,7 @@ func (c *Codec) parse(ctx context.Context, stored sr.Schema) (cachedSchema, erro
 	return cachedSchema{schema, entryBytes + r.bytes}, err
 }
 
-// resolver fetches each name once, in the order in which package format reads imports.
+// resolver fetches a schema's references from the registry, each once, in the order in which package format reads them.
 type resolver struct {
 	registry *sr.Client
 	seen     map[string]bool

@@ -86,7 +86,7 @@ func (d *Handler) Anonymous() bool { return d.policy.off == "" && !d.policy.secu
 // Open begins to admit requests.
 func (d *Handler) Open(c Cluster) { d.cluster.Store(&c) }
 
-// UsersChanged ends the sessions of changed and deleted passwords, with their requests.
+// UsersChanged ends the sessions whose password was changed or deleted, and cancels their requests.
 func (d *Handler) UsersChanged() { d.sessions.dropExpired(time.Now()) }
 
 // Close ends the requests in progress, and refuses further ones.

@@ -67,8 +67,8 @@ func (d *Handler) authenticate(w http.ResponseWriter, r *http.Request) {
 
 func hasCertificate(r *http.Request) bool { return r.TLS != nil && len(r.TLS.VerifiedChains) > 0 }
 
-// certificateClient returns the client that a Kafka listener would see in the request's certificate.
-// The admin listener's own trust store and mapping rules may be laxer, so they do not count.
+// certificateClient authenticates the request's TLS certificate as a Kafka listener would. The admin listener's own trust
+// store and principal mapping rules are not used, because they may be less strict.
 func (d *Handler) certificateClient(r *http.Request) (relay.Client, error) {
 	cause := errors.New("no client listener takes a certificate alone")
 	for _, listener := range d.policy.certificates {
@@ -145,8 +145,8 @@ func safeRedirectPath(next string) string {
 	return next
 }
 
-// sessionCookie has the port in its name, because browsers share cookies among the ports of a host.
-// SameSite=Lax lets outside links open a page; refusalReason stops other cross-origin requests.
+// sessionCookie returns the cookie for a session token. Its name includes the port, because browsers share cookies among a
+// host's ports. SameSite=Lax lets outside links open a page; refusalReason stops other cross-origin requests.
 func sessionCookie(r *http.Request, token string) *http.Cookie {
 	c := &http.Cookie{
 		Name: "strandline-" + (&url.URL{Host: r.Host}).Port(), Value: token,

@@ -47,8 +47,8 @@ func consoleOffResponse(why string) (int, string) {
 	return http.StatusNotFound, "The console is off: " + why + "."
 }
 
-// isCrossOriginEmbed reports whether a page of another origin asks for anything but a link's target.
-// It could not read the answer, but it could time it.
+// isCrossOriginEmbed reports whether r is a cross-origin request other than a link navigation. The foreign page could not read
+// the response, but it could measure its timing.
 func isCrossOriginEmbed(r *http.Request) bool {
 	site := r.Header.Get("Sec-Fetch-Site")
 	return (site == "cross-site" || site == "same-site") && r.Header.Get("Sec-Fetch-Dest") != "document"

@@ -30,7 +30,7 @@ func consolePolicy(b *config.Broker) authPolicy {
 	return p
 }
 
-// listenerPolicy finds the logins that an HTTP listener can take. tls is its name in Broker.TLS.
+// listenerPolicy returns the authentication methods that an HTTP listener accepts. tls is its key in Broker.TLS.
 func listenerPolicy(b *config.Broker, tls string) authPolicy {
 	p := authPolicy{secured: b.Secured(), hosts: admin.HostsOf(b)}
 	for _, l := range b.AdvertisedListeners {

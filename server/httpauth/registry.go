@@ -108,7 +108,7 @@ func (g *Registry) serve(w http.ResponseWriter, r *http.Request) (none rest.Resp
 func (g *Registry) checkRequest(r *http.Request) *registry.Error {
 	plan := g.auth.policy
 	kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type"))
-	// Programs reach a public address under any name, such as that of a load balancer.
+	// Check for DNS rebinding only on loopback or for browsers: programs may use any host name, such as a load balancer's.
 	mayBeRebound := admin.OnLoopback(r) || r.Header.Get("Origin")+r.Header.Get("Referer")+r.Header.Get("Sec-Fetch-Site") != "" ||
 		strings.HasPrefix(r.UserAgent(), "Mozilla/")
 	switch {

@@ -29,7 +29,7 @@ type session struct {
 	requests int // number of this session's requests in progress
 }
 
-// tokenHash is the hash of a session's token. A lookup by it tells nothing through its timing.
+// tokenHash is the hash of a session token. Sessions are looked up by hash, so that timing reveals nothing about tokens.
 type tokenHash [sha256.Size]byte
 
 func hashToken(token string) tokenHash { return sha256.Sum256([]byte(token)) }

@@ -17,7 +17,7 @@ const peersTimeout = 2 * time.Second
 // Broker is a broker that the controller has just unfenced.
 type Broker struct {
 	Clustered func() bool
-	// Servable reports whether the replicas that it leads serve, apart from the unopened ones.
+	// Servable reports whether the partitions that the broker leads can serve clients, except those whose logs did not open.
 	Servable func() (ok bool, unopened []string, starved int)
 	// Serve starts to accept clients. It is called once.
 	Serve func() error

@@ -32,8 +32,8 @@ type Announcement struct {
 // TierOff is the ready line's tier if no store is configured and no topic is tiered.
 const TierOff = "off"
 
-// TierLabel returns the ready line's tier: the URL of the store, or TierOff. switchedOff says
-// that the brokers have different stores.
+// TierLabel returns the object store's URL, or TierOff, for the start-up announcement. switchedOff is true if tiering is
+// disabled because the brokers have different stores.
 func TierLabel(b config.Broker, topics iter.Seq[*image.Topic], switchedOff bool) string {
 	if switchedOff {
 		return TierOff
@@ -61,8 +61,7 @@ func Announce(out io.Writer, command, version string, b config.Broker, line Anno
 	return nil
 }
 
-// writeFile renames the line into place, so that a reader sees all or
-// nothing.
+// writeFile writes the ready file atomically, by renaming a temporary file.
 func writeFile(name string, line Announcement) error {
 	data, err := json.Marshal(line)
 	if err != nil {
@@ -86,9 +85,8 @@ func writeFile(name string, line Announcement) error {
 	return nil
 }
 
-// CheckFile refuses a ready.file that could not be written, and leaves
-// nothing on the disk. Its folder may be missing if the start creates it, that is, if it is
-// listed in made or is a parent of such a folder.
+// CheckFile returns an error if ready.file could not be written. It leaves nothing on the disk. The file's folder may be
+// missing if it is one of the folders in made, which the server creates at startup, or a parent of one.
 func CheckFile(name string, made []string) error {
 	refuse := func(reason string) error {
 		return fmt.Errorf("ready.file %s: %s", name, reason)

@@ -14,8 +14,8 @@ func (n *Node) newAuthorizer() *authorizer.Authorizer {
 	return authorizer.New(n.cfg.Broker, func() access.Table[access.ACL] { return n.meta.Image().Access().ACLs }, n.audit)
 }
 
-// markACLsLoaded runs after registration. The controller lets a broker run only once its
-// image holds that registration, and so every earlier ACL.
+// markACLsLoaded tells the authorizer that all ACLs are known. It runs after registration: the controller unfences a broker
+// only once the broker's metadata includes its registration, and so every earlier ACL.
 func (n *Node) markACLsLoaded(context.Context) error {
 	n.authorizer.MarkLoaded()
 	return nil

@@ -10,7 +10,8 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// openBundles prepares the writes and downloads of bucket topics. It sends no request.
+// openBundles prepares the upload and download of bundles: objects that carry the records of topics with write.path=bucket. It
+// sends no request.
 func (n *Node) openBundles(context.Context) error {
 	b := n.cfg.Broker
 	n.bundles = bundlestore.New(bundlestore.Config{
@@ -25,7 +26,8 @@ func (n *Node) openBundles(context.Context) error {
 	return nil
 }
 
-// startBundleDeletion begins to delete old bundles. Deletion stops before the claim to the store is released.
+// startBundleDeletion starts deleting the expired objects of write.path=bucket topics. At shutdown, deletion stops before the
+// cluster's ownership of the object store is released.
 func (n *Node) startBundleDeletion(context.Context) error {
 	stop := n.bundles.StartDeleter(bundlestore.DeleterConfig{
 		Claim: n.ownership, Confirm: n.location.ConfirmSweep,

@@ -14,8 +14,8 @@ import (
 // keyIndexDirName is the folder in metadata.log.dir of the key index.
 const keyIndexDirName = "keyindex"
 
-// openKeyIndex opens the key index of compaction. It is a view of the logs, so
-// damage to it does not prevent a start.
+// openKeyIndex opens the index of record keys that compaction uses. It can be rebuilt from the logs, so damage to it does not
+// prevent a start.
 func (n *Node) openKeyIndex(context.Context) (err error) {
 	n.keyIndex, err = keyindex.Open(keyindex.Config{
 		FS: n.ballast, Dir: path.Join(n.cfg.Broker.MetadataLogDir, keyIndexDirName), Logger: n.cfg.Logger, Fatal: n.cfg.Failed,
@@ -27,8 +27,7 @@ func (n *Node) openKeyIndex(context.Context) (err error) {
 	return nil
 }
 
-// startCompactor begins to compact objects. It shares the key index and the limit on
-// bytes per second with the compaction of local logs.
+// startCompactor starts compacting remote segments. It shares the key index and the rate limit with local log compaction.
 func (n *Node) startCompactor(context.Context) error {
 	b := n.cfg.Broker
 	n.compactor = tiercompaction.New(tiercompaction.Config{

@@ -30,7 +30,8 @@ func (n *Node) announceConsole() {
 	}
 }
 
-// openConsole connects the console to the brokers. It relays for other nodes' consoles even if this one is off.
+// openConsole connects the web console to the brokers. Even if its own console is off, the node relays requests from the
+// consoles of other nodes.
 func (n *Node) openConsole(context.Context) error {
 	brokers := relay.New(relay.Config{Broker: &n.cfg.Broker, Mesh: n.mesh, Image: n.meta.Image, Adopt: n.server.Adopt})
 	if n.consoleAuth == nil {

@@ -10,11 +10,11 @@ import (
 	"strandline/server/status/metrics"
 )
 
-// viewsDirName is the folder in metadata.log.dir of the coordinators' views.
+// viewsDirName is the folder in metadata.log.dir where coordinators cache the state built from their internal topics.
 const viewsDirName = "views"
 
-// openCoordinatorViews opens the coordinators' views. They are a cache, so damage to them
-// does not prevent a start.
+// openCoordinatorViews opens the on-disk state that coordinators build from their internal topics. It is only a cache, so
+// damage to it does not prevent a start.
 func (n *Node) openCoordinatorViews(context.Context) (err error) {
 	n.views, err = coordruntime.OpenViews(coordruntime.ViewsConfig{
 		FS: n.ballast, Dir: path.Join(n.cfg.Broker.MetadataLogDir, viewsDirName), Logger: n.cfg.Logger, Fatal: n.cfg.Failed,

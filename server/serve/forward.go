@@ -10,7 +10,7 @@ import (
 	"strandline/internal/cluster"
 )
 
-// bundleFlushTimeout is how long a stop waits for the writes that this broker has received.
+// bundleFlushTimeout is how long a shutdown waits for pending writes to topics with write.path=bucket.
 const bundleFlushTimeout = time.Second
 
 func (n *Node) newForwarder() *forward.Forwarder {
@@ -28,14 +28,15 @@ func (n *Node) serveForwarded() {
 	n.onClose("writes of bucket topics", func(context.Context) error { return n.forwarder.Close() })
 }
 
-// flushBundle finishes pending bucket writes. It precedes the handover, which takes this broker out of every ISR.
+// flushBundle finishes the pending writes to write.path=bucket topics. It must run before the controlled shutdown, which
+// removes this broker from every ISR.
 func (n *Node) flushBundle(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, bundleFlushTimeout)
 	defer cancel()
 	n.forwarder.Drain(ctx)
 }
 
-// gatedSession holds forwarded writes back during a handover, like those of clients.
+// gatedSession delays forwarded writes, like those of clients, while this broker hands over its leaderships.
 type gatedSession struct {
 	forward.Session
 	writeGate *lifecycle.WriteGate

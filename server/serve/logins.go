@@ -7,7 +7,7 @@ import (
 	"strandline/metadata/image"
 )
 
-// openSASL reads the SASL settings. It precedes the mesh, because nodes log in too.
+// openSASL reads the SASL settings. It runs before connections between nodes are set up, because nodes log in too.
 func (n *Node) openSASL(context.Context) (err error) {
 	n.sasl, err = sasl.New(sasl.Config{Broker: n.cfg.Broker, Logger: n.cfg.Logger, Registry: n.registry, Audit: n.audit})
 	if err != nil {
@@ -20,7 +20,7 @@ func (n *Node) openSASL(context.Context) (err error) {
 	return nil
 }
 
-// watchSCRAMUsers lets the SCRAM users of the metadata log in, for as long as they exist.
+// watchSCRAMUsers keeps the SASL service up to date with the SCRAM credentials in the cluster metadata.
 func (n *Node) watchSCRAMUsers(context.Context) error {
 	n.sasl.SetUsers(func() sasl.Users {
 		img := n.meta.Image()

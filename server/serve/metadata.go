@@ -54,7 +54,7 @@ func (n *Node) openDirectories(context.Context) (err error) {
 	n.onClose("log directories", func(context.Context) error { return n.dirs.Close() })
 	n.cache, err = rangecache.Open(rangecache.Config{
 		FS: n.descriptors.Guard(n.cfg.FS), Dir: b.Cache.Dir, LimitBytes: b.Cache.LimitBytes, Logger: n.cfg.Logger,
-		// A quarter of the GETs stays free for fetches that wait.
+		// Prefetching may use three quarters of the concurrent GETs; the rest is kept for waiting Fetch requests.
 		PrefetchLimit: max(1, int(b.TierReaders)*3/4),
 		// The cache leaves twice disk.reserved.bytes free. Local segments are evicted at
 		// 1.5 times that reserve, and the cache must never cause that.
@@ -115,8 +115,8 @@ func withExitCode(err error) error {
 	return err
 }
 
-// withDivergedCode gives metadata that is found to have diverged at run time the exit
-// code that the next start would have.
+// withDivergedCode attaches an exit code to a run-time error about diverged metadata. It is the same code with which the next
+// start would fail.
 func withDivergedCode(err error) error {
 	if errors.Is(err, node.ErrDiverged) {
 		return withExitCode(err)

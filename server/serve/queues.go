@@ -13,7 +13,7 @@ import (
 	"strandline/metadata/image"
 )
 
-// newQueues starts this broker's part in the queues of share groups.
+// newQueues starts the component that manages the share partitions led by this broker.
 func (n *Node) newQueues() *queuecoord.Queues {
 	b := n.cfg.Broker
 	queues := queuecoord.New(queuecoord.Config{

@@ -15,7 +15,7 @@ import (
 	"strandline/tiering/backup"
 )
 
-// register announces this incarnation and waits until it may lead.
+// register registers this broker process with the controller, and waits until it may lead partitions.
 func (n *Node) register(ctx context.Context) error {
 	b := n.cfg.Broker
 	reg := request.RegisterBroker{

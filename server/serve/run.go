@@ -116,8 +116,8 @@ func closeFailed(logger *slog.Logger, n *Node) {
 	}
 }
 
-// notifySystemd ends `systemctl start`, and does nothing without systemd. It comes before
-// readiness, which may need nodes that are started only after that command returns.
+// notifySystemd tells systemd, if present, that the service has started. It is called before the node is ready, because
+// readiness may depend on nodes that are started only after `systemctl start` returns.
 func notifySystemd(logger *slog.Logger) {
 	if _, err := daemon.SdNotify(false, daemon.SdNotifyReady); err != nil {
 		logger.Warn("cannot report the start to systemd; check NOTIFY_SOCKET", "err", err)

@@ -25,8 +25,8 @@ import (
 	"strandline/tiering/backup"
 )
 
-// schemaRegistry holds the parts of the schema registry. Every broker has the log and the
-// API, because any may lead the topic or be asked by a command.
+// schemaRegistry holds the components of the schema registry. log and api exist on every broker, because any broker may lead
+// the schemas topic or receive a request from the command line.
 type schemaRegistry struct {
 	auth *httpauth.Registry // nil without schema.registry.listeners
 	log  *registrycoord.Registry

@@ -40,8 +40,8 @@ func (n *Node) openStore(ctx context.Context) error {
 	return nil
 }
 
-// startTier checks the store and prepares remote reads. A start depends on the store
-// only after a restore or a change of its address.
+// startTier checks the object store and prepares remote reads. The store has to be reachable at startup only after a restore
+// or a change of its address.
 func (n *Node) startTier(ctx context.Context) error {
 	if err := n.openStore(ctx); err != nil {
 		return err
@@ -75,7 +75,7 @@ func (n *Node) startTier(ctx context.Context) error {
 	return nil
 }
 
-// catchUpCatalog waits until the catalog is up to date. A lone broker's always is.
+// catchUpCatalog waits until this node's catalog of remote segments is up to date. A single-node cluster never waits.
 func (n *Node) catchUpCatalog(ctx context.Context) error {
 	if !n.clustered() {
 		return nil

@@ -27,7 +27,7 @@ func (n *Node) startTransactions(context.Context) error {
 
 func (n *Node) closeTransactions(context.Context) error { return n.transactions.Close() }
 
-// holdsLease reports whether no other broker can lead a partition.
+// holdsLease reports whether this broker's leadership lease is valid, so that no other broker can be leading tp.
 func (n *Node) holdsLease(tp cluster.TopicPartition) bool {
 	l := n.registered.Load()
 	return l != nil && (!n.cfg.Broker.MayCluster() || l.Leads(tp))

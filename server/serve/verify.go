@@ -8,7 +8,7 @@ import (
 	"strandline/tiering/verify"
 )
 
-// newVerifier prepares `tier verify`, and starts the repairs. It needs the sweeper.
+// newVerifier creates the service behind `tier verify`, and starts repairing damaged objects. n.sweeper must be set.
 func (n *Node) newVerifier() *verify.Service {
 	v := verify.NewService(verify.Config{
 		Store: n.store, Catalog: n.Catalog(), Image: n.meta.Image, Layout: n.ownership.Check, CatchUp: n.catchUpCatalog, Sweeper: n.sweeper,
@@ -23,7 +23,8 @@ func (n *Node) newVerifier() *verify.Service {
 	return v
 }
 
-// openRepairs loads the known damaged objects. It runs before the replicas, which would delete their local copies.
+// openRepairs loads the list of damaged remote objects. It must run before the replicas open, or they would delete the local
+// segments needed for the repairs.
 func (n *Node) openRepairs(context.Context) error {
 	n.repairs = repair.Open(repair.Config{
 		Self: n.mesh.Self().Node, Store: n.store, Ownership: n.ownership, Remote: n.remote, Image: n.meta.Image, Catalog: n.Catalog(),

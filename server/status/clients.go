@@ -9,7 +9,7 @@ import (
 	"strandline/internal/cluster"
 )
 
-// clientsMax is how many clients a broker reports for each measure.
+// clientsMax is how many of its busiest clients a broker reports for each usage metric.
 const clientsMax = 200
 
 var clientsCall = brokerCall[[]report.Client]{"status.clients", (*Reporter).localClients}

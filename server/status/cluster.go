@@ -130,7 +130,7 @@ func listNodes(img *image.Image, quorum watch.Quorum) []report.Node {
 	return list
 }
 
-// offlineReplicaProbe asks one broker about its replicas of offline partitions. copies receive the answers.
+// offlineReplicaProbe is a query to one broker about its replicas of offline partitions. The answers are written to copies.
 type offlineReplicaProbe struct {
 	probe  report.ProbeRequest
 	copies []*report.SurvivingReplica

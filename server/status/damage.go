@@ -53,8 +53,8 @@ type partitionKey struct {
 	partition int32
 }
 
-// mergeDamage reports each partition's damaged objects once. A replica's row has its broker's
-// findings. Other findings go into the partition's row, or into a warning if there is no row.
+// mergeDamage adds each partition's damaged objects to the report once. A replica's row already lists what its own broker
+// found. What other brokers found is added to the partition's row, or to the warnings if there is no such row.
 func mergeDamage(status *report.Tier, answers map[cluster.BrokerID]report.Tier, hides func(topic string) bool) {
 	status.Damage = nil
 	index, shown := map[partitionKey]int{}, map[partitionKey]bool{}

@@ -131,9 +131,9 @@ func (r *Reporter) serveStatus(w http.ResponseWriter, req *http.Request) {
 	_, _ = w.Write(append(response.Body, '\n'))
 }
 
-// ResponseForClient returns a status response for a Kafka listener, or nil. A lone broker
-// offers only the cluster's status, its clients and its traffic there:
-// admin.listeners decides about the others, so the console gets them too.
+// ResponseForClient returns the status response for a request on a Kafka listener, or nil. A single-node broker serves only
+// the cluster, clients and traffic reports there. Its other reports are reserved for users of admin.listeners, which includes
+// the console.
 func (r *Reporter) ResponseForClient(ctx context.Context, caller authorizer.Rights, path string) []byte {
 	u, err := url.Parse(path)
 	if err != nil {

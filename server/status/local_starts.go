@@ -10,8 +10,8 @@ import (
 	"strandline/metadata/request"
 )
 
-// localStartsCall asks for local log start offsets. Older releases lack it, and their leaders delete
-// records once the tier is off. So tiering cannot be switched off while a replica runs such a release.
+// localStartsCall asks a broker for its local log start offsets. Tiering cannot be disabled while a replica runs a release
+// without this RPC, because such a leader would delete records once tiering is off.
 var localStartsCall = brokerCall[map[int32]cluster.Offset]{"tier.local_starts", (*Reporter).localStarts}
 
 // localStarts returns the local log start offsets of a topic's replicas on this broker.
@@ -27,8 +27,8 @@ func (r *Reporter) localStarts(topic cluster.TopicID) map[int32]cluster.Offset {
 	return starts
 }
 
-// WithLocalStarts fills in LocalStarts where a request may switch a topic's tier off, or
-// on again while objects of its earlier tier remain.
+// WithLocalStarts adds the replicas' local log start offsets to a request that may disable a topic's tiering, or enable it
+// again while earlier remote segments remain.
 func (r *Reporter) WithLocalStarts(ctx context.Context, req request.Request) request.Request {
 	alter, ok := req.(request.AlterConfigs)
 	if !ok {
@@ -64,8 +64,8 @@ func (r *Reporter) hasObjects(t *image.Topic) bool {
 	return false
 }
 
-// gatherLocalStarts leaves out replicas that were not in sync before they were asked. An
-// empty log would otherwise seem to hold every record.
+// gatherLocalStarts asks the brokers for the local log start offsets of t's replicas. It omits replicas that were not in sync
+// beforehand, because an empty log would seem to hold every record.
 func (r *Reporter) gatherLocalStarts(ctx context.Context, img *image.Image, t *image.Topic) map[request.Replica]cluster.Offset {
 	answers, _ := localStartsCall.gather(ctx, r, Query{img: img, topic: t})
 	starts := map[request.Replica]cluster.Offset{}

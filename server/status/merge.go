@@ -174,7 +174,7 @@ func nonLeaderNote(p *image.Partition, source cluster.BrokerID) string {
 	return fmt.Sprintf("%s; the figures are those of broker %d", why, source)
 }
 
-// Topic describes each partition as its leader sees it, and lists its copies.
+// Topic describes each partition as its leader sees it, and lists its replicas.
 func (r *Reporter) Topic(ctx context.Context, q Query) (report.Topic, error) {
 	t := q.topic
 	if t == nil {

@@ -16,8 +16,8 @@ import (
 	"strandline/metadata/request"
 )
 
-// replicaSizes holds the bytes of one broker's replicas that the tier lacks, by topic id and
-// partition. It leaves out the empty ones.
+// replicaSizes holds, by topic id and partition, the bytes of one broker's replicas that are not in the object store. Entries
+// of zero bytes are omitted.
 type replicaSizes map[string]map[int32]int64
 
 func (s replicaSizes) of(tp cluster.TopicPartition) int64 { return s[tp.Topic.String()][tp.Partition] }
@@ -49,7 +49,7 @@ func copySizes(img *image.Image, answers map[cluster.BrokerID]replicaSizes) requ
 	return sizes
 }
 
-// askSizes returns copySizes, and the brokers that may lead and have not answered.
+// askSizes returns the bytes that a new replica of each partition must copy, and the potential leaders that did not answer.
 func (r *Reporter) askSizes(ctx context.Context, img *image.Image) (request.Sizes, []report.UnansweredBroker) {
 	answers, unanswered := replicaSizesCall.gather(ctx, r, Query{img: img})
 	return copySizes(img, answers), slices.DeleteFunc(unanswered, func(u report.UnansweredBroker) bool {
@@ -58,7 +58,7 @@ func (r *Reporter) askSizes(ctx context.Context, img *image.Image) (request.Size
 	})
 }
 
-// MoveSizes asks the brokers what moves would copy. It returns nil if a leader does not
+// MoveSizes asks the brokers how many bytes a reassignment of each partition would copy. It returns nil if a leader does not
 // answer, because its partitions would count as empty.
 func (r *Reporter) MoveSizes(ctx context.Context) request.Sizes {
 	sizes, unanswered := r.askSizes(ctx, r.Meta.Image())
@@ -111,7 +111,7 @@ func (r *Reporter) rebalancePlan(ctx context.Context, q Query) (report.Rebalance
 	return plan, nil
 }
 
-// localReplicaLimit returns this broker's limit of replicas, which the image lacks for a lone broker.
+// localReplicaLimit returns how many replicas this broker may host. A single-node cluster's metadata does not record that.
 func (r *Reporter) localReplicaLimit() moves.ReplicaLimits {
 	return moves.ReplicaLimits{r.Self: r.ReplicaLimit}
 }
@@ -138,7 +138,7 @@ func (q Query) visibleName(topic string) string {
 	return topic
 }
 
-// askMoves asks the controller for the state of its replica moves, and adds waits that only brokers know.
+// askMoves asks the controller for the state of reassignments, and adds the causes of delay that only brokers know.
 func (r *Reporter) askMoves(ctx context.Context, q Query) (request.MovesStatus, error) {
 	if q.Stale {
 		return request.MovesStatus{}, errNoController
@@ -201,8 +201,8 @@ func (r *Reporter) moveProgress(ctx context.Context, q Query) (report.MoveProgre
 	return m, nil
 }
 
-// addMoves marks the drained and cordoned nodes in the cluster status, and adds their limits and
-// the moves that run. Without a controller, it has only what the metadata says.
+// addMoves adds drained and cordoned nodes, replica limits and running reassignments to the cluster status. If no controller
+// answers, it uses only this node's copy of the metadata.
 func (r *Reporter) addMoves(ctx context.Context, q Query, c *report.Cluster) {
 	movement, room := q.img.Movement(), moves.Capacity(q.img, r.localReplicaLimit())
 	known := request.MovesStatus{Rebalancing: movement.Rebalancing, Rate: cmp.Or(movement.Rate, request.DefaultMoveRate), Moving: movement.Moving}

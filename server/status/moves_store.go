@@ -14,8 +14,8 @@ import (
 	"strandline/metadata/request"
 )
 
-// storeWait says which brokers cannot begin a copy because they cannot use the store. The
-// controller does not know of an outage, so the receiving brokers are asked.
+// storeWait reports the brokers that cannot start a new replica because the object store is unavailable to them. The
+// controller does not know of such outages, so the target brokers are asked directly.
 func (r *Reporter) storeWait(ctx context.Context, img *image.Image, moving []request.Move) []request.Wait {
 	probes, remoteEnds := map[cluster.BrokerID][]cluster.TopicPartition{}, map[cluster.TopicPartition]cluster.Offset{}
 	for _, move := range moving {

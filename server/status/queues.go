@@ -44,8 +44,9 @@ type leaderQueueState struct {
 	Loaded   *queuecoord.Status `json:"loaded"`
 }
 
-// QueueStates completes stored queues with what their leaders know. Each must have a start
-// offset, and its topic in img. The result is in the order of stored. A queue that no leader has loaded is described by its stored form.
+// QueueStates combines the persisted state of share partitions with the live state from their leaders, in the order of stored.
+// Each entry must have a start offset and a topic that exists in img. If no leader has loaded a share partition, only its
+// persisted state is reported.
 func (r *Reporter) QueueStates(ctx context.Context, img *image.Image, stored []group.StoredQueue) []report.Queue {
 	led, byLeader := make([]leaderQueueState, len(stored)), map[cluster.BrokerID][]int{}
 	for i, s := range stored {

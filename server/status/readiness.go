@@ -37,8 +37,8 @@ func findingsOf(code finding.Code, texts ...string) (all []finding.Finding) {
 
 func everyTopic(string) bool { return true }
 
-// Readiness is the answer of /readyz. That needs no login, so under ACLs it has no free text
-// once the broker serves its topics.
+// Readiness returns the response of /readyz. That endpoint needs no login, so with ACLs enabled, error texts that might name a
+// topic are withheld once the broker is serving.
 func (r *Reporter) Readiness() admin.Readiness {
 	state, found := r.readiness()
 	if r.aclEnforcement() == report.Enforced {

@@ -10,8 +10,8 @@ import (
 	"strandline/tiering/verify"
 )
 
-// Nodes answer without knowing the caller. The functions here take the free text out of one
-// node's answer, before the answers are merged. They change nothing that the answer points to.
+// Nodes answer status RPCs without knowing the user. The functions in this file remove text that might name hidden topics from
+// each node's answer, before the answers are merged. They work on copies and do not modify their input.
 
 // Finding codes for the error fields that several status responses share.
 const (
@@ -20,7 +20,8 @@ const (
 	badObject      finding.Code = "object-cannot-be-read"
 )
 
-// redactionFilter hides text by the caller's ACLs, not by existing topics, since text may name a deleted topic.
+// redactionFilter returns the filter that hides text from caller. It depends only on the caller's ACLs, not on which topics
+// exist, because a text may name a deleted topic.
 func redactionFilter(caller authorizer.Rights) finding.Filter {
 	if caller.MayListAll(access.Describe, access.Topic) {
 		return nil

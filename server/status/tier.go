@@ -136,7 +136,7 @@ func (r *Reporter) Segments(_ context.Context, q Query) ([]report.TierSegment, e
 }
 
 func describeSegment(topic string, tp cluster.TopicPartition, s catalog.Segment) report.TierSegment {
-	base, ok := manifest.SegmentBase(s.Key) // a recovery widens a segment over lost offsets before it
+	base, ok := manifest.SegmentBase(s.Key) // a recovery may have lowered the segment's base offset to cover lost records
 	if !ok {
 		base = s.Base
 	}

@@ -10,7 +10,7 @@ import (
 	"strandline/metadata/image"
 )
 
-// recoveryWarnings says what a recovery still waits for.
+// recoveryWarnings describes what an unfinished recovery from the object store is waiting for.
 func recoveryWarnings(img *image.Image, hides func(topic string) bool) (warnings []string) {
 	if offline := img.TopicsWithHold(cluster.HoldOffline); len(offline) > 0 || img.Recovering() {
 		warnings = append(warnings, fmt.Sprintf("a recovery has not finished (offline topics: %d); follow or continue it with `strandline tier recover --execute`", len(offline)))
@@ -27,8 +27,8 @@ func recoveryWarnings(img *image.Image, hides func(topic string) bool) (warnings
 	return warnings
 }
 
-// recoveryPlan reads the whole store, so it is only for callers with rights to all of it. A
-// Deny may still hide single topics from them.
+// recoveryPlan reports what `tier recover` would restore. It reads the whole object store, so the caller needs rights to all
+// of it. A Deny ACL may still hide individual topics.
 func (r *Reporter) recoveryPlan(ctx context.Context, q Query) (any, error) {
 	if q.hidesTopic(access.Wildcard) && !q.caller.May(access.Alter, access.Cluster, access.ClusterName) {
 		return nil, fmt.Errorf("%w: %s needs Describe on all topics, or Alter on the cluster", errDenied, q.caller.Principal)

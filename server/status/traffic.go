@@ -25,15 +25,15 @@ type trafficCount struct {
 	in, out int64
 }
 
-// trafficCounts is a reading of all replicas. A replica that is opened again has a new key.
+// trafficCounts is a sample of the byte counters of all replicas. A reopened replica has a new key.
 type trafficCounts map[weak.Pointer[partition.Partition]]trafficCount
 
 // trafficMeter turns counters into rates. It reads them only on request.
 type trafficMeter struct {
 	mu     sync.Mutex
-	at     time.Time // of counts
+	at     time.Time // when counts was sampled
 	counts trafficCounts
-	rates  map[string]report.Rate // by topic id; never changed
+	rates  map[string]report.Rate // by topic id; replaced as a whole, never modified
 }
 
 // measure returns the rates since the previous reading. If that is too old, it takes

@@ -28,7 +28,7 @@ func (r *Reporter) verifyStore(ctx context.Context, q Query) (verify.Progress, e
 			req.WholeStore = false
 		}
 	}
-	// Reading the store costs money and bandwidth, which Describe alone must not use up.
+	// Limit the run unless the caller has Alter on the cluster, because reading the store costs money and bandwidth.
 	req.Capped = !q.caller.MayList(access.Alter, access.Cluster, access.ClusterName)
 	req.Began = func() { r.Audit.TierVerify(q.caller.Caller, asked.Get("topic"), req.Rate()) }
 	progress, err := r.Parts.Verifier.StartOrPoll(ctx, req)

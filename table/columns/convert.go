@@ -16,8 +16,8 @@ const cellBytes, convertedBytes = 8, 32
 
 var errNoColumn = fmt.Errorf("no column holds the value: %w", errTooWide)
 
-// conversion gives decoded values the form of their columns. Arrow cannot take back half a row, so
-// that happens before anything is written. A converted struct has only the children that are not null.
+// conversion converts decoded values to the types of their table columns. It runs before anything is written, because Arrow
+// cannot undo a partly appended row. A converted struct keeps only its non-null children.
 type conversion struct {
 	decoding
 	routes  map[routeKey][][]*column // the columns to try for each field of a struct, or for a branch
@@ -29,7 +29,7 @@ type routeKey struct {
 	*node
 }
 
-// convertFirstFit converts a value for the first of the columns that holds it.
+// convertFirstFit converts v for the first of columns that can store it without loss.
 func (x *conversion) convertFirstFit(columns []*column, t, among *node, v *value) (value, bool) {
 	for _, c := range columns {
 		if out, ok := x.convert(c, t, among, v); ok || x.budget.Spend(0, cellBytes) != nil {
@@ -40,7 +40,7 @@ func (x *conversion) convertFirstFit(columns []*column, t, among *node, v *value
 	return value{}, false
 }
 
-// convert reports false if the column cannot hold the value exactly, or the budget has run out.
+// convert converts v to the type of column c. It returns false if that would lose data or exceed the row's budget.
 func (x *conversion) convert(c *column, t, among *node, v *value) (value, bool) {
 	switch t = t.unwrapOptional(); {
 	case !v.set:
@@ -131,8 +131,8 @@ func (x *conversion) convertListOrMap(c *column, t *node, v *value) (value, bool
 	return out, ok
 }
 
-// decodeJSONAs decodes JSON text as the column's type, so a value stays in its column when its schema
-// becomes less strict. With false, it still returns the fields of an object that fit.
+// decodeJSONAs decodes JSON text as the column's type, so that values stay in the same column after their schema becomes less
+// strict. Even when it returns false, the result has those fields of an object that fit.
 func (x *conversion) decodeJSONAs(c *column, text []byte) (value, bool) {
 	lost, partial := x.lost, x.partial
 	defer func() { x.lost, x.partial = lost, partial }()
@@ -176,8 +176,8 @@ func (x *conversion) jsonTypeFor(c *column) *node {
 	return t
 }
 
-// convertScalar lets a column take a value of another type only if nothing of the value is lost.
-// Registries allow such changes, as from int to double or from string to bytes.
+// convertScalar converts a scalar to the column's type, but only if the conversion is lossless. Schema registries allow such type
+// changes, for example from int to double or from string to bytes.
 func convertScalar(c *column, t *node, v *value) (value, bool) {
 	switch {
 	case c.kind == kindTime && t.kind == kindTime:

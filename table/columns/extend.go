@@ -18,7 +18,7 @@ const (
 	depthMax   = 12
 	columnsMax = 2000
 
-	// The budget of one schema. A column costs columnBytes and its path, which Parquet repeats.
+	// Limits on the work and memory for one schema. Each column counts as columnBytes plus its path, which Parquet repeats.
 	schemaSteps, schemaBytes = 4 << 20, 2 << 20
 	columnBytes              = 200
 	// tableColumnsMax bounds the columns of all schemas together.
@@ -35,9 +35,9 @@ func InitialSchema() *iceberg.Schema {
 	return schema
 }
 
-// Extend adds the built-in columns, and a column for every value that the shapes allow. It
-// widens columns as Iceberg allows, and never drops or narrows one. A shape that exceeds its
-// budget changes nothing, so it leaves room for others.
+// Extend adds the built-in columns, and the columns needed for all values of the given record schemas. It widens column types as
+// Iceberg allows, and never drops or narrows a column. A schema that exceeds its size limits adds nothing, which leaves room for
+// other schemas.
 func (l *Layout) Extend(shapes ...*Shape) {
 	l.newExtender(math.MaxInt).addFields(l.root, builtinColumns, true)
 	for _, shape := range shapes {
@@ -55,7 +55,7 @@ func (l *Layout) Extend(shapes ...*Shape) {
 	}
 }
 
-// layoutExtender adds the columns of one shape.
+// layoutExtender adds the columns that one record schema needs to a table's Layout.
 type layoutExtender struct {
 	*Layout
 	budget    format.Budget
@@ -118,14 +118,14 @@ func (e *layoutExtender) addFields(parent *column, record *node, isOwn bool) {
 	}
 }
 
-// adaptUntilCovered adapts columns to t until one holds all its values, and reports whether one does.
+// adaptUntilCovered widens each column in turn until one can store every value of type t, and reports whether one can.
 func (e *layoutExtender) adaptUntilCovered(columns []*column, t, among *node) bool {
 	if !e.spend(len(columns), 0) {
 		return false
 	}
 	columns = candidateColumns(columns, t)
 	for i, c := range columns {
-		// A column must not begin to take values that a later column of its field has taken so far.
+		// Keep the column's type fixed if widening it would divert values that so far went to a later column of the same field.
 		fixed := (c.kind.numeric() || c.kind >= kindList) && e.spend(len(columns), 0) && slices.ContainsFunc(columns[i+1:], func(later *column) bool {
 			return later.Further && (later.kind == c.kind || later.kind.numeric() && c.kind.numeric())
 		})
@@ -136,7 +136,7 @@ func (e *layoutExtender) adaptUntilCovered(columns []*column, t, among *node) bo
 	return false
 }
 
-// adaptColumn makes a column hold as many values of t as it can, and reports whether that is all of them.
+// adaptColumn widens column c for type t as far as allowed, and reports whether c can then store every value of t.
 func (e *layoutExtender) adaptColumn(c *column, t, among *node, fixed bool) bool {
 	if _, saved := e.before[c]; !saved {
 		e.before[c] = *c
@@ -170,8 +170,8 @@ func (e *layoutExtender) adaptColumn(c *column, t, among *node, fixed bool) bool
 	return true
 }
 
-// completeLabel fills in the Avro type name or kind of text that an older label lacks. If several
-// branches of a union may be the column's type, it records none of them.
+// completeLabel adds the Avro type name or text kind to a column label from an older release that lacks it. If several branches
+// of a union could be the column's type, it records none of them.
 func (e *layoutExtender) completeLabel(c *column, t, among *node, fixed bool) {
 	if c.kind == kindString && c.Text == "" && (t.kind == kindString || e.asJSON(c, t)) {
 		if t.kind != kindString {
@@ -191,7 +191,7 @@ func (e *layoutExtender) completeLabel(c *column, t, among *node, fixed bool) {
 	c.Avro = append(c.Avro, t.name)
 }
 
-// addColumn gives a struct or a union a column, with a name that engines can tell from the others. Most of them ignore case.
+// addColumn adds a child column to a struct or union. Its name is unique ignoring case, as most query engines require.
 func (e *layoutExtender) addColumn(parent *column, l label, t *node) {
 	if !e.spend(1, len(l.Field)) {
 		return

@@ -32,7 +32,7 @@ func jsonShape(schema *jsonschema.Schema, compactText string) *Shape {
 			err = errors.New("the value is empty")
 		}
 		if err == nil && !v.set && root.kind == kindStruct {
-			d.partial = true // null columns alone would look like {}
+			d.partial = true // mark the row as incomplete, or its all-null columns would look like an empty object
 			if schema.Types != nil && !slices.Contains(schema.Types.ToStrings(), "null") {
 				err = errors.New("the schema has the type object, but the value is null")
 			}
@@ -89,7 +89,7 @@ func alternatives(s *jsonschema.Schema) []*jsonschema.Schema {
 	})
 }
 
-// typesOf returns the types beside null that a schema declares or implies.
+// typesOf returns the JSON types other than null that a schema declares or implies.
 func typesOf(s *jsonschema.Schema) []string {
 	notText := func(v any) bool { _, ok := v.(string); return !ok && v != nil }
 	switch {
@@ -111,7 +111,7 @@ func (j *jsonNodes) node(s *jsonschema.Schema) *node {
 		return leaf(kindJSON)
 	}
 	if len(all) == 1 {
-		s = all[0] // all references to a type share its node, which shows recursion at once
+		s = all[0] // all references to a type share one node, so recursion is detected immediately
 	}
 	if t := j.nodes[s]; t != nil {
 		return t
@@ -137,7 +137,7 @@ func (j *jsonNodes) node(s *jsonschema.Schema) *node {
 	return jsonUnion(t, branches)
 }
 
-// jsonUnion makes t a union if a value's first character tells the branches apart, and else text.
+// jsonUnion makes t a union if the first character of a JSON value identifies its branch. Otherwise t becomes JSON text.
 func jsonUnion(t *node, branches []*node) *node {
 	seen := map[jsontext.Kind]bool{0: true}
 	for _, b := range branches {
@@ -203,7 +203,7 @@ type jsonReader struct {
 	payload []byte
 }
 
-// raw returns the next value as a part of the payload, so it outlasts the next read.
+// raw returns the next JSON value as a subslice of the payload, so it stays valid after the next read.
 func (r *jsonReader) raw() ([]byte, error) {
 	v, err := r.ReadValue()
 	if err != nil {

@@ -10,15 +10,15 @@ import (
 	"github.com/apache/iceberg-go"
 )
 
-// label says what a column holds. A table stores its labels by field id, so a column keeps its
-// meaning under any name and comment.
+// label records which schema field a column stores. The table keeps labels by Iceberg field id, so the mapping survives a change
+// of the column's name or comment.
 type label struct {
 	source
 	// Branch says that Field names a branch of a union.
 	Branch bool `json:"branch,omitempty"`
 	// Further marks a column for the values that the earlier columns of its field cannot hold.
 	Further bool `json:"further,omitempty"`
-	// Avro has the names that the column's Avro type has had, or unnamed, or anyName.
+	// Avro lists every name that the column's Avro type has had, or holds the placeholder unnamed or anyName.
 	Avro []string `json:"avro,omitempty"`
 	// Text is the kind of the values in a string column: string, JSON or time.
 	Text string `json:"text,omitempty"`
@@ -34,7 +34,7 @@ type source struct {
 
 const unnamed, anyName = "-", "*"
 
-// column is a column at any level. Its children are like the fields of a node.
+// column is a top-level or nested table column. Its children are arranged in the same way as node.fields.
 type column struct {
 	iceberg.NestedField
 	label
@@ -58,15 +58,15 @@ func (c *column) addChild(child *column) {
 	c.byField[child.source], c.byLowerName[strings.ToLower(child.Name)] = append(c.byField[child.source], child), child
 }
 
-// Layout is a table's columns with their labels.
+// Layout is an Iceberg table's columns, each labelled with the schema field that it stores.
 type Layout struct {
 	root   *column
 	base   *iceberg.Schema
 	lastID int
 }
 
-// Open takes a table's schema, its highest field id, the labels that Save has returned, and all
-// its schemas. A column without a label gets one from its first name and comment.
+// Open builds a Layout from a table's current schema, highest field id, labels as returned by Save, and schema history. A missing
+// label is inferred from the column's original name and comment.
 func Open(schema *iceberg.Schema, lastID int, labels string, history []*iceberg.Schema) *Layout {
 	var stored map[int]label
 	_ = json.Unmarshal([]byte(labels), &stored) // a table may have no labels

@@ -7,8 +7,8 @@ import (
 	"github.com/apache/iceberg-go"
 )
 
-// flattens reports whether the fields of t are columns of the table itself. t is a schema's root,
-// or a branch of it. A record stays where it is when a root becomes a union, or ceases to be one.
+// flattens reports whether the fields of t are stored as top-level columns. t is a schema's root type, or a branch of a root
+// union. A record keeps its columns when the root changes to or from a union.
 func (l *Layout) flattens(t, root *node) bool {
 	wrapped := slices.ContainsFunc(l.root.byField[wholeValueField], func(c *column) bool {
 		return c.kind == kindUnion && slices.ContainsFunc(c.children, func(b *column) bool { return b.Field == t.name || t.named() && slices.Contains(b.Avro, t.name) })
@@ -19,7 +19,7 @@ func (l *Layout) flattens(t, root *node) bool {
 	return t.kind == kindStruct && l.root.Spread && !wrapped
 }
 
-// columnsOf returns the columns of a field. A field without any takes the column that a user has renamed for it.
+// columnsOf returns the columns that store field s. If there are none, it uses a column that a user renamed to s's name.
 func (c *column) columnsOf(s source, record *node) []*column {
 	child := c.byLowerName[strings.ToLower(s.Field)]
 	if c.byField[s] == nil && !s.Own && child != nil && child.Name == s.Field && !child.Own && !child.Further &&
@@ -56,8 +56,8 @@ func (c *column) acceptsAvroName(t, among *node) bool {
 	return false
 }
 
-// mayBeRenamedTo reports whether t may be the column's type under a new name, by Avro's rule.
-// If the column's type has no name yet, only the fields can tell.
+// mayBeRenamedTo reports whether t could be a renamed version of the column's Avro type, under Avro's rules. If no type name is
+// recorded for the column, it compares the fields.
 func (c *column) mayBeRenamedTo(t *node) bool {
 	if c.Avro != nil {
 		return t.named() && slices.ContainsFunc(c.Avro, func(name string) bool {

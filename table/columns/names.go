@@ -38,13 +38,14 @@ var builtinColumns = &node{kind: kindStruct, fields: []field{
 	{"_message_type", leaf(kindString)},
 }}
 
-// originalBuiltins has the built-in columns that predate labels. Without labels, a newer one's name may be a schema's field.
+// originalBuiltins lists the built-in columns of releases that stored no column labels. In a table without labels, a column named
+// like a newer built-in may belong to the user's schema.
 var originalBuiltins = &node{kind: kindStruct, fields: builtinColumns.fields[:10]}
 
 // wholeValueField is the field for a value that is not a record.
 var wholeValueField = source{Field: "value"}
 
-// The comment of a column whose name does not say what it holds.
+// Formats of the Iceberg column comment that names the source field when the column's name does not.
 const (
 	commentStart  = "holds the "
 	commentFormat = commentStart + "%s %q"
@@ -85,7 +86,7 @@ func CheckPartitionName(name string) error {
 	return nil
 }
 
-// RenamePartitionColumn renames the partition's column, after the last Extend. With "" it keeps its name.
+// RenamePartitionColumn renames the Kafka partition column, unless name is "". Call it after the last Extend.
 func (l *Layout) RenamePartitionColumn(name string) error {
 	// An earlier release, which kept no labels, adds a second column after a rename.
 	found := l.root.byField[source{Partition, true}]

@@ -36,7 +36,7 @@ type Rows struct {
 	Bytes int
 }
 
-// NewRows needs a layout fresh from Open. The table must have been extended by each shape that Add will see.
+// NewRows returns an empty row builder. layout must come straight from Open, and have columns for every schema given to Add.
 func NewRows(layout *Layout) (*Rows, error) {
 	withIDs, err := table.SchemaToArrowSchema(layout.base, nil, true, false)
 	if err != nil {
@@ -106,7 +106,7 @@ func (r *Rows) Add(record *kgo.Record, reading EncodedValue) (bad bool) {
 
 // decode returns the converted fields of a row, and the name of its type.
 func (r *Rows) decode(reading EncodedValue) (_ []value, name string, err error) {
-	// A record that makes a library panic would otherwise stop the table at every start.
+	// Recover from panics in the decoding libraries, or one bad record would crash the table writer on every restart.
 	defer func() {
 		if cause := recover(); cause != nil {
 			err = fmt.Errorf("the decoder failed: %v", cause)

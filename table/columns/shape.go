@@ -49,7 +49,7 @@ func (k kind) String() string { return kindNames[k] }
 
 func (k kind) numeric() bool { return k >= kindInt && k <= kindDecimal }
 
-// node is a type of a writer's schema. A recursive schema makes a cycle of nodes.
+// node describes one type in a record's Avro, Protobuf or JSON schema. A recursive schema forms a cycle of nodes.
 type node struct {
 	kind             kind
 	name             string // the type's name when it is a branch of a union
@@ -63,7 +63,7 @@ type node struct {
 	json    bool           // the type is from a JSON Schema
 	index   map[string]int // positions in fields by name, for JSON objects and Avro unions
 	closed  bool           // a JSON object that allows no other properties
-	// optional is the one branch of an Avro union beside null. Only the decoder sees the union.
+	// optional is the non-null branch of an Avro union of null and one other type. Only the decoder treats it as a union.
 	optional *node
 }
 
@@ -72,7 +72,7 @@ func (t *node) unwrapOptional() *node { return cmp.Or(t.optional, t) }
 
 func (t *node) named() bool { return t.avro != "" && t.avro != unnamed }
 
-// keepsText reports whether a value has its JSON text in bytes.
+// keepsText reports whether decoded values of this type keep their original JSON text in value.bytes.
 func (t *node) keepsText() bool { return t.kind == kindJSON || t.json && t.kind != kindString }
 
 // branches returns the branches of a union, or else the type itself.
@@ -132,7 +132,7 @@ func timestampValue(t time.Time) (value, error) {
 
 func (v *value) decimal() decimal128.Num { return decimal128.New(v.high, uint64(v.n)) }
 
-// Shape is a writer's schema with its decoder.
+// Shape is a record schema (Avro, Protobuf or JSON Schema) in a common form, with a decoder for its values.
 type Shape struct {
 	// Name is that of a Protobuf message, or the title of a JSON Schema. An Avro type has its name in its node.
 	Name     string
@@ -210,7 +210,7 @@ func (known ShapeCache) Read(id int32, schema *format.Schema, payload []byte) En
 // HasColumns is false for a schema that says nothing about its values.
 func (s *Shape) HasColumns() bool { return s.root.kind != kindJSON && len(s.root.branches()) > 0 }
 
-// decoding is the state of decoding one record. Its memory serves the next record too.
+// decoding holds the state for decoding one record. Its buffers are reused for the next record.
 type decoding struct {
 	arena  []value
 	budget format.Budget

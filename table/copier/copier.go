@@ -25,7 +25,7 @@ type Config struct {
 	Codec     *serde.Codec
 	// Plain, if set, replaces the table's stored JSON Schema for values without a schema id.
 	Plain PlainSchema
-	// PartitionColumn, if set, renames the partition column. A Copier does that once, so two cannot keep undoing each other.
+	// PartitionColumn, if set, renames the partition column. Each Copier renames only once, so two cannot alternate forever.
 	PartitionColumn string
 
 	Interval                          time.Duration
@@ -93,7 +93,7 @@ func (c *Copier) Run(ctx context.Context) (err error) {
 	return err
 }
 
-// endsSession reports an error after which a new session reads on from the table's position.
+// endsSession reports whether err requires reopening the table and resuming from its stored offsets.
 func endsSession(err error) bool {
 	return errors.Is(err, errOvertaken) || errors.Is(err, errStuck) || errors.Is(err, warehouse.ErrReplaced)
 }
@@ -136,9 +136,9 @@ func (c *Copier) retryStep(s step, do func() error) error {
 // so that work that is merely slow finishes eventually.
 const stuckMinutes = 5
 
-// attemptWithTimeout runs one attempt, which counts as waiting after a minute. It also covers calls that ignore
-// their context. After errStuck, do may still run, so the caller must end the session at once.
-// A late commit is safe: it is like one of a second process (T3).
+// attemptWithTimeout calls do once, and reports the step as waiting after a minute. It times out with errStuck even if do ignores
+// its context. do may then still be running, so the caller must end the session at once. A late commit is safe, because it is
+// handled like a commit by a second writer (T3).
 func (c *Copier) attemptWithTimeout(s step, do func() error) error {
 	began, done := time.Now(), make(chan error, 1)
 	go func() { done <- do() }()
@@ -173,7 +173,7 @@ func (c *Copier) recordAttempt(s step, began time.Time, err error) error {
 	case errors.As(err, new(*rules.StopError)), endsSession(err):
 		return err
 	case errors.As(err, new(rules.Gaps)):
-		return errOvertaken // the next session stops at a rollback, or accepts it
+		return errOvertaken // the next session detects a table rollback, and either stops or accepts the gap
 	case c.signal.Err() != nil:
 		return errInterrupted
 	case failure != nil && c.started:

@@ -1,4 +1,4 @@
-// Package copier copies one topic into its table. It is the shell around package rules, which has
+// Package copier copies one topic into its Iceberg table. It does the I/O, while package rules makes the decisions and documents
 // the invariants.
 //
 // A session opens the table and reads from its position. Records wait in memory, sorted by day,

@@ -10,8 +10,8 @@ import (
 	"strandline/table/source"
 )
 
-// handleGaps stops the table at gaps, or records them (T7). It first commits what was read.
-// That commit also shows whether another process is past the gaps, having read those records in time.
+// handleGaps handles breaks between the table and its topic: it stops copying, or records them if they are accepted (T7). It
+// first commits the records read so far, which also reveals whether another writer copied the missing records in time.
 func (s *session) handleGaps(ctx context.Context, gaps rules.Gaps) error {
 	if err := s.commit(ctx); err != nil {
 		return err
@@ -37,8 +37,8 @@ func (s *session) handleGaps(ctx context.Context, gaps rules.Gaps) error {
 	return errNewSession
 }
 
-// findTruncation lowers a gap's Resume to the first record that the table lacks. Leader epochs cannot
-// tell that offset, because they repeat after disks were restored. It reports whether it met such a record.
+// findTruncation lowers gap.Resume to the offset of the first log record that the table lacks, and reports whether it found one.
+// It compares records, because leader epochs can repeat after disks are restored.
 func (s *session) findTruncation(ctx context.Context, gap *rules.Gap, log rules.TopicState) (lacks bool, err error) {
 	i, reader := gap.Partition, s.topic.NewReader(s.pending.from)
 	defer reader.Close()
@@ -57,8 +57,8 @@ func (s *session) findTruncation(ctx context.Context, gap *rules.Gap, log rules.
 	return lacks, err
 }
 
-// checkContinues looks in the table for the log's last records before a chunk, if compaction
-// has removed the one whose checksum is stored.
+// checkContinues verifies that the table contains the log's last records before chunk. This replaces the checksum comparison when
+// compaction has removed the last copied record.
 func (s *session) checkContinues(ctx context.Context, chunk *source.Chunk) error {
 	if !chunk.Uncompared || !s.KeepHistory {
 		return nil

@@ -45,8 +45,8 @@ func (s *session) backfillLabels(ctx context.Context) error {
 	return s.extendColumns(ctx, shapes, false)
 }
 
-// shapesOf returns the shapes that rows of a schema may have. An id does not name a Protobuf
-// message, so it takes those for which the table has every column.
+// shapesOf returns the record types that existing rows with this schema may have. A schema id does not identify a Protobuf
+// message, so it returns each message whose columns all exist in the table.
 func (s *session) shapesOf(schema *format.Schema) []*columns.Shape {
 	if schema.Type() != format.Protobuf {
 		return []*columns.Shape{columns.ShapeOf(schema, nil)}

@@ -9,7 +9,7 @@ import (
 
 // Stats are the counts of one table. Any goroutine may read them.
 type Stats struct {
-	// Records, Bytes and Offsets count what was read, and Remaining the offsets that the first copy lacks.
+	// Records, Bytes and Offsets count what was read. Remaining counts the offsets left in the initial copy.
 	Records, Bytes, Offsets, Remaining atomic.Int64
 	// Rows and Bad count what was committed.
 	Rows, Bad atomic.Int64

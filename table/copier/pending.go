@@ -35,7 +35,7 @@ const (
 	commitFiles = 2000
 )
 
-// pendingCommit is the work between two commits. A record is held, then in an open file, then uploaded.
+// pendingCommit holds the records read since the last table commit: buffered in memory, in open files, or uploaded.
 type pendingCommit struct {
 	from, to rules.Position
 	gaps     rules.Gaps
@@ -81,7 +81,7 @@ func (s *session) addChunk(ctx context.Context, chunk *source.Chunk) error {
 	for _, record := range chunk.Records {
 		reading, err := s.resolveSchema(ctx, record.Value)
 		if err != nil {
-			// The records before this one need not wait for the registry.
+			// Commit the earlier records now, so that they do not wait for the schema registry.
 			if err = s.commit(ctx); err == nil {
 				err = s.retryStep(stepResolveSchema, func() (err error) { reading, err = s.resolveSchema(s.signal, record.Value); return err })
 			}
@@ -127,7 +127,7 @@ func (s *session) resolveSchema(ctx context.Context, value []byte) (columns.Enco
 	case !errors.As(err, new(*serde.UnavailableError)):
 		return columns.EncodedValue{SchemaID: int32(id), Err: err}, nil
 	case !errors.Is(err, client.ErrNoRegistry) || len(s.shapes) > 0 || s.usesRegistry:
-		// A table that has used a registry waits for it, since only its brokers may be down.
+		// If the table has used a schema registry before, retry: the brokers that run it may just be down.
 		return columns.EncodedValue{}, err
 	case !s.warnedOfFrames:
 		s.log.Warn("values begin like those with a schema id, but the cluster has no schema registry, so they get no columns; --schema-registry names another")

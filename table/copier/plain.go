@@ -10,7 +10,7 @@ import (
 	"strandline/table/rules"
 )
 
-// Each metadata file repeats the table's schema, so the table holds tooLarge in place of a long one.
+// A JSON Schema longer than plainBytesMax is stored as the marker tooLarge, because every metadata file repeats it.
 const plainBytesMax, tooLarge = 64 << 10, "too large"
 
 // PlainSchema is a JSON Schema for values without a schema id. The zero value means no schema.
@@ -36,7 +36,7 @@ func ParsePlainSchema(text string) (PlainSchema, error) {
 	return p, nil
 }
 
-// choosePlainSchema stores the command's schema in the table, or else takes the table's.
+// choosePlainSchema saves the --schema JSON Schema in the table. Without that flag, it uses the one saved earlier.
 func (s *session) choosePlainSchema(ctx context.Context) (err error) {
 	s.plain = s.Plain
 	switch stored := s.table.PlainSchema(); {

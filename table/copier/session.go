@@ -13,7 +13,7 @@ import (
 	"strandline/table/warehouse"
 )
 
-// session is the work on a table from one position on.
+// session is one uninterrupted run of copying, which opens the table and reads the topic from the table's stored offsets.
 type session struct {
 	*Copier
 	table  *warehouse.Table
@@ -46,7 +46,7 @@ func (c *Copier) runSession(ctx context.Context) (err error) {
 	if err := s.open(ctx); err != nil {
 		return err
 	}
-	// Stop if the table has reached the goal: a faster writer might win every commit.
+	// Exit if another writer has already copied up to the target offsets. Otherwise this one might lose every commit forever.
 	if goal, stored := c.goal, s.pending.from; c.ExitAtEnd && goal != nil && goal.TopicID == stored.TopicID && stored.Lag(goal.Ends) == 0 {
 		return nil
 	}
@@ -151,7 +151,7 @@ func (s *session) openTable(ctx context.Context) error {
 	}
 }
 
-// checkCleanup refuses a compacted topic, or notes its settings in the position.
+// checkCleanup rejects a compacted topic, unless KeepHistory is set. It then records the cleanup settings in the position.
 func (s *session) checkCleanup(ctx context.Context) error {
 	cleanup, err := s.topic.Cleanup(ctx)
 	if p := &s.pending; s.KeepHistory { // with KeepHistory, the right to describe the topic's configs is optional
@@ -164,7 +164,7 @@ func (s *session) checkCleanup(ctx context.Context) error {
 	return err
 }
 
-// read takes one chunk, if there is one.
+// read adds the next chunk of fetched records, if any, to the pending commit.
 func (s *session) read(ctx context.Context) error {
 	began := time.Now()
 	var chunk *source.Chunk
@@ -203,7 +203,8 @@ func (s *session) read(ctx context.Context) error {
 	return nil
 }
 
-// recordEndOffsets advances the position's CompleteMs, also for a writer that always lags a little.
+// recordEndOffsets remembers the topic's end offsets at time millis. Once they are reached, Position.CompleteMs advances to that
+// time, even if the writer never fully catches up.
 func (s *session) recordEndOffsets(ends []int64, millis int64) {
 	to := &s.pending.to
 	for i := 0; i < 2 && to.Lag(s.ends) == 0; i++ { // the new ends may be reached too
@@ -214,7 +215,7 @@ func (s *session) recordEndOffsets(ends []int64, millis int64) {
 // optionalRequestTimeout bounds a request to the cluster that a commit can do without.
 const optionalRequestTimeout = 5 * time.Second
 
-// commit brings all that was read into the table. With nothing read, it seldom does more than load the table.
+// commit commits all records read so far to the table. If there are none, it usually only reloads the table.
 func (s *session) commit(ctx context.Context) error {
 	p := &s.pending
 	if (p.rows > 0 || s.KeepHistory) && s.waits[stepRead] == nil {

@@ -18,9 +18,9 @@ const (
 	RolledBack GapCause = "rolled_back" // the table may have lost rows, and its position then is unknown
 )
 
-// Gap is a break between a table and its topic (T7). Offset is the table's position, and Resume
-// is where the log continues. Recreated concerns all partitions, and has the topic ids instead.
-// RolledBack has the oldest known ancestor of the current snapshot, and the offsets of the last commit.
+// Gap is a discontinuity between a table and its topic (T7). Offset is the next offset that the table needs, and Resume is where
+// the log continues. A Recreated gap covers all partitions, and sets OldID and NewID instead. A RolledBack gap sets Snapshot to
+// the current snapshot's oldest known ancestor, and Offsets to those of the last commit.
 type Gap struct {
 	Cause     GapCause `json:"cause"`
 	Partition int32    `json:"partition"`
@@ -50,7 +50,7 @@ func (g Gap) String() string {
 	}
 }
 
-// Gaps is the error that stops a table.
+// Gaps is the error that stops copying because the topic does not continue at the table's stored offsets.
 type Gaps []Gap
 
 func (gaps Gaps) Error() string {
@@ -103,9 +103,9 @@ func (p Position) AfterGaps(gaps Gaps, log TopicState) Position {
 	return p
 }
 
-// FindTruncation returns the offset in [start, end] from which a log has records that the table lacks.
-// has says whether [from, to) has a record, and the table has the first. The search begins at the
-// end, because old rows may have been deleted. Deleted rows can only make the result too low.
+// FindTruncation returns the offset in [start, end] from which the log's records are missing from the table. has reports whether
+// the first log record in [from, to) exists and is in the table. The search runs backwards from end, because old rows may have
+// been deleted. Deleted rows can only make the result too low.
 func FindTruncation(start, end int64, has func(from, to int64) (bool, error)) (int64, error) {
 	for step := int64(1); start < end; step = min(2*step, end) {
 		at := max(end-step, start+(end-start)/2)
@@ -127,14 +127,14 @@ type Cleanup struct {
 	TombstoneMs int64
 }
 
-// HasEveryTombstone reports whether offsets missing after the position can only be records that later
-// ones have replaced. A tombstone there was written after CompleteMs, and is too young to be removed.
+// HasEveryTombstone reports whether compaction cannot yet have removed a tombstone after the position: any such tombstone was
+// written after CompleteMs and is still retained. Missing offsets can then only be superseded records.
 func (p Position) HasEveryTombstone(c Cleanup, now time.Time) bool {
 	return c.Compacted && now.UnixMilli()-p.CompleteMs < min(c.TombstoneMs, cmp.Or(p.TombstoneMs, c.TombstoneMs))
 }
 
-// WithCleanup returns the position with the topic's delete.retention.ms. A higher value counts only if
-// the table has been complete since the last commit, because it brings no tombstone back.
+// WithCleanup returns p with TombstoneMs updated from the topic's delete.retention.ms. An increase applies only if the table has
+// caught up since the last commit, because raising the setting does not restore removed tombstones.
 func (p Position) WithCleanup(c Cleanup, committed Position) Position {
 	if c.Compacted && (p.TombstoneMs == 0 || c.TombstoneMs < p.TombstoneMs || p.CompleteMs > committed.CompleteMs) {
 		p.TombstoneMs = max(c.TombstoneMs, 1)

@@ -63,8 +63,8 @@ func MergeDay(files []File, day Day, now time.Time) []File {
 // MergeManifests chooses the manifests that the next commit merges into its new manifest.
 func MergeManifests(manifests []File) []File { return chooseMerge(manifests, manifestBytes, false) }
 
-// chooseMerge takes the smallest files, while each is at most twice as large as those before it
-// together. A row is thus rewritten only a few times, however many commits follow it.
+// chooseMerge selects files to merge, smallest first, as long as each is at most twice the total size of those already selected.
+// Each row is therefore rewritten only a few times, however many commits follow.
 func chooseMerge(files []File, target int64, eager bool) []File {
 	small := slices.DeleteFunc(slices.Clone(files), func(f File) bool { return f.Bytes >= target/2 })
 	crowded := len(small) > smallFilesMax
@@ -95,7 +95,7 @@ type Snapshot struct {
 // Keep holds Iceberg's min-snapshots-to-keep, max-snapshot-age-ms and max-ref-age-ms. 0 is not set.
 type Keep struct{ Snapshots, AgeMs, RefAgeMs int64 }
 
-// Ref is a branch or a tag. It has the table's settings where it has none of its own.
+// Ref is an Iceberg branch or tag. Its retention settings default to the table's.
 type Ref struct {
 	Name string
 	Tag  bool
@@ -105,9 +105,9 @@ type Ref struct {
 
 // Expire returns the snapshots and refs to remove. snapshots must be sorted newest first.
 //
-// Where an age is set, it follows Iceberg's specification. Otherwise branches other than main stay
-// whole. Of the other snapshots, 100 and those of the last hour stay, as far as they fit 512 KiB. One that was
-// replaced five days ago goes, so that an idle table frees its files too.
+// If a maximum age is configured, Expire follows Iceberg's specification. Otherwise it keeps all snapshots of branches other than
+// main. Of the rest, it keeps the newest 100 and those of the last hour, up to 512 KiB of metadata. It removes a snapshot that
+// was superseded five days ago, so that an idle table also frees its files.
 func Expire(snapshots []Snapshot, refs []Ref, table Keep, now time.Time) (ids []int64, names []string) {
 	refs = slices.Clone(refs) // copied, because the loop moves each Head down its branch
 	depths := make([]int64, len(refs))

@@ -7,7 +7,7 @@ import (
 	"slices"
 )
 
-// NoEpoch is the leader epoch of a position before which nothing was read.
+// NoEpoch is the leader epoch stored for a partition from which nothing has been read yet.
 const NoEpoch = -1
 
 // Position says how far a table has copied its topic. Its slices are indexed by partition.
@@ -51,8 +51,8 @@ func (p Position) Equal(q Position) bool {
 	return p.TopicID == q.TopicID && slices.Equal(p.Offsets, q.Offsets) && slices.Equal(p.Epochs, q.Epochs)
 }
 
-// NeedsRenewal reports whether p is worth a commit although it equals the stored position. An idle
-// table must not look as if it could have missed a tombstone.
+// NeedsRenewal reports whether p should be committed for its newer times or checksums, although its offsets are unchanged.
+// Otherwise an idle table would eventually look as if it could have missed a tombstone.
 func (p Position) NeedsRenewal(stored Position) bool {
 	for i, sum := range stored.Sums {
 		if sum == 0 && p.Sums[i] != 0 {
@@ -62,8 +62,8 @@ func (p Position) NeedsRenewal(stored Position) bool {
 	return p.TombstoneMs > 0 && (p.TombstoneMs < stored.TombstoneMs || p.CompleteMs-stored.CompleteMs > p.TombstoneMs/4)
 }
 
-// WithPartitions returns a copy with at least so many partitions. An added partition begins at offset 0,
-// not at its log start, so that retention there is a Gap too.
+// WithPartitions returns a copy of p extended to the given partition count. New partitions start at offset 0 rather than at their
+// log start offset, so that records already deleted by retention are reported as a Gap.
 func (p Position) WithPartitions(partitions int) Position {
 	added := StartPosition("", make([]int64, max(0, partitions-len(p.Offsets))))
 	return Position{p.TopicID, slices.Concat(p.Offsets, added.Offsets), slices.Concat(p.Epochs, added.Epochs), slices.Concat(p.Sums, added.Sums), p.CompleteMs, p.TombstoneMs}
@@ -80,7 +80,7 @@ func (p Position) Lag(ends []int64) (lag int64) {
 	return lag
 }
 
-// CommitDecision says what becomes of files that wait for their commit.
+// CommitDecision says whether uploaded data files should be committed to the table or discarded.
 type CommitDecision int
 
 const (

@@ -24,7 +24,7 @@ const (
 	// errorBackoff is how long a partition is not fetched after an error.
 	errorBackoff = 500 * time.Millisecond
 
-	// After recheckAfter without a fetch, a broker may have restarted without a request having failed.
+	// After is the pause between fetches after which the last record is verified again: a broker may have restarted.
 	recheckAfter = 2 * time.Second
 
 	// These bound the memory of a Fetch response and of a chunk. One batch may exceed them.
@@ -34,7 +34,7 @@ const (
 	chunkRecords      = 50_000
 )
 
-// Chunk is the next part of one partition. It may have no records.
+// Chunk is a run of consecutive records read from one partition. It may be empty and only advance the offset.
 type Chunk struct {
 	Partition int32
 	Records   []*kgo.Record
@@ -44,7 +44,7 @@ type Chunk struct {
 	Sum   uint32
 	// Hole, if set, spans the chunk's offsets at which the log has no record.
 	Hole *rules.Gap
-	// Uncompared says that the log lacks the record before the chunk, and may not continue the table.
+	// Uncompared says that the record before the chunk is gone from the log, so its checksum could not be verified.
 	Uncompared bool
 	// Bytes is the memory that the records keep.
 	Bytes int
@@ -94,8 +94,8 @@ func (t Topic) NewReader(from rules.Position) *Reader {
 // Close cancels the requests in flight. It does not wait for them.
 func (r *Reader) Close() { r.end() }
 
-// Ends returns the last stable offsets as far as brokers have told them, and a Unix time at which
-// none was higher.
+// Ends returns the latest known last stable offset of each partition, and a Unix time in milliseconds at which no partition's
+// actual one was higher.
 func (r *Reader) Ends() (ends []int64, millis int64) {
 	millis = time.Now().UnixMilli()
 	for _, p := range r.parts {
@@ -331,7 +331,7 @@ func (r *Reader) decodeChunk(u *kmsg.FetchResponseTopicPartition) *Chunk {
 	return chunk
 }
 
-// outOfRange returns the gaps of all partitions, so that the operator sees them at once.
+// outOfRange handles OFFSET_OUT_OF_RANGE. It returns the gaps of all partitions, so the operator sees them together.
 func (r *Reader) outOfRange(ctx context.Context, partition int32) error {
 	r.recordError(partition, kerr.OffsetOutOfRange)
 	log, err := r.topic.State(ctx)

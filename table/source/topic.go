@@ -16,7 +16,7 @@ import (
 	"strandline/table/rules"
 )
 
-// Topic is a topic on a connection.
+// Topic pairs a topic name with the Kafka connection used to read it.
 type Topic struct {
 	Conn *client.Connection
 	Name string
@@ -107,7 +107,7 @@ func (t Topic) offsets(ctx context.Context, l topicMetadata, timestamp int64) ([
 	return offsets, nil
 }
 
-// Cleanup tells whether and when the topic erases old values.
+// Cleanup returns the topic's cleanup.policy and delete.retention.ms.
 func (t Topic) Cleanup(ctx context.Context) (cleanup rules.Cleanup, _ error) {
 	ctx, cancel := t.withTimeout(ctx)
 	defer cancel()
@@ -130,7 +130,7 @@ func (t Topic) Cleanup(ctx context.Context) (cleanup rules.Cleanup, _ error) {
 	return cleanup, nil
 }
 
-// PublishPosition copies a table's position to its group, where tools that watch lag find it (T8).
+// PublishPosition commits the table's offsets to its consumer group, so that lag monitoring tools can see them (T8).
 func (t Topic) PublishPosition(ctx context.Context, p rules.Position) error {
 	offsets := kadm.Offsets{}
 	for i, offset := range p.Offsets {

@@ -16,8 +16,8 @@ import (
 	"github.com/apache/iceberg-go/table"
 )
 
-// dataSuffix ends the name of a data file whose bounds were checked (T10). A name outlasts
-// rollbacks and other engines' rewrites of manifests, which a mark on the table would not.
+// dataSuffix is the name suffix of data files whose column min/max bounds were verified (T10). Unlike a table property, a file
+// name survives rollbacks and manifest rewrites by other engines.
 const dataSuffix = "-v2.parquet"
 
 // countNaNs counts NaN values by field id. It omits lists and maps, whose contents no engine uses to skip files.
@@ -96,7 +96,7 @@ func (t *Table) doubtfulBounds(schema *iceberg.Schema, f iceberg.DataFile) (ids 
 	return ids
 }
 
-// withCorrectedStats copies the description of one of the writer's files, with counts of NaN and without some bounds.
+// withCorrectedStats returns a copy of f's metadata with NaN counts added, and no min/max bounds for the unbounded columns.
 func (t *Table) withCorrectedStats(f iceberg.DataFile, nans map[int]int64, unbounded []int) (iceberg.DataFile, error) {
 	b, err := iceberg.NewDataFileBuilder(t.spec, f.ContentType(), f.FilePath(), f.FileFormat(), f.Partition(),
 		map[int]string{t.spec.Field(0).FieldID: "date"}, nil, f.Count(), f.FileSizeBytes())

@@ -19,8 +19,8 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// folderCatalog is the catalog of one table that needs only the store (T5). It has the layout of
-// Iceberg's Hadoop tables.
+// folderCatalog is an Iceberg catalog for one table, kept entirely in the object store (T5). It uses the file layout of Iceberg's
+// Hadoop tables.
 type folderCatalog struct {
 	files fileStore
 	root  string // the key of the table's folder
@@ -153,8 +153,8 @@ func (f *folderCatalog) create(ctx context.Context, schema *iceberg.Schema, spec
 	return f.put(ctx, 1, meta)
 }
 
-// commit needs no requirements: the next version is absent only if the table is as it was loaded.
-// The exception is a version that was already pruned. The next load shows that it does not count.
+// commit writes the next metadata version if it does not exist. That proves the table unchanged since it was loaded, so
+// requirements are ignored. The write can also succeed for an already pruned version; the next load ignores that version.
 func (f *folderCatalog) commit(ctx context.Context, _ []table.Requirement, updates []table.Update) error {
 	meta, err := table.UpdateTableMetadata(f.meta, updates, f.files.url(f.newest.Key))
 	if err != nil {

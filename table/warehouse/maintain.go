@@ -21,7 +21,7 @@ import (
 
 const (
 	sweepInterval = 6 * time.Hour
-	// One commit merges about so many files or bytes, so that new records do not wait long.
+	// One commit merges roughly this many files or bytes at most, so that new records do not wait long.
 	stepFiles = 1000
 	stepBytes = 2 * rules.FileBytes
 )
@@ -100,7 +100,7 @@ func (t *Table) merge(ctx context.Context, inputs map[string]fileEntry) (outputs
 	if err := mergeSemaphore.Acquire(ctx, 1); err != nil {
 		return nil, err
 	}
-	// A merge that was abandoned must not hold up the later ones.
+	// Release the semaphore even if this merge hangs and is abandoned, so that later merges can run.
 	release := sync.OnceFunc(func() { mergeSemaphore.Release(1) })
 	defer release()
 	defer context.AfterFunc(ctx, release)()
@@ -181,8 +181,8 @@ func (t *Table) mergeDay(ctx context.Context, readable *table.Table, day rules.D
 	return []iceberg.DataFile{output}, err
 }
 
-// batchRows bounds the memory of reading a file. A row may have megabytes, however well it
-// compresses, but a row group has about groupBytes at most.
+// batchRows returns how many rows of f to read at once to bound memory use. A row may take megabytes however well it compresses,
+// but a row group holds at most about groupBytes.
 func batchRows(f iceberg.DataFile) int {
 	const most, batchesInGroup = 1024, 16
 	if groups := int64(len(f.SplitOffsets())); groups > 1 {
@@ -191,8 +191,8 @@ func batchRows(f iceberg.DataFile) int {
 	return most
 }
 
-// deleteOrphans deletes old files that no snapshot has. In a REST catalog it takes only this writer's
-// files, because a renamed table may share the folder.
+// deleteOrphans deletes old files that no snapshot references. With a REST catalog it deletes only this writer's files, because a
+// renamed table may share the folder.
 func (t *Table) deleteOrphans(ctx context.Context, now time.Time) error {
 	root, err := t.files.key(t.Location() + "/")
 	if err != nil {

@@ -26,7 +26,8 @@ type positionProperty struct {
 
 func summaryOf(s *table.Snapshot) iceberg.Properties { return orZero(orZero(s).Summary).Properties }
 
-// findPosition finds the table's position in its topic (T2). With rules.Gaps, it returns that of the writer's last commit.
+// findPosition returns the topic offsets up to which the table has copied (T2). If the error is rules.Gaps, it returns the
+// offsets of the writer's last commit.
 func (t *Table) findPosition(ctx context.Context, meta table.Metadata) (rules.Position, error) {
 	parse := func(text string, millis int64) (rules.Position, error) {
 		p, err := rules.ParsePosition(text)

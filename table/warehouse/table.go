@@ -67,8 +67,8 @@ type catalog interface {
 	commit(ctx context.Context, requirements []table.Requirement, updates []table.Update) error
 }
 
-// Table is the table of one topic, as of the last Load. Each method that commits builds on that
-// state and leaves it as it is. Its error may hide a commit that took effect, so Load comes next.
+// Table is one topic's Iceberg table as of the last Load. Methods that commit are based on that state and do not update it. A
+// commit may take effect even if it returns an error, so call Load after each one.
 type Table struct {
 	warehouse *Warehouse
 	topic     string
@@ -130,8 +130,8 @@ func (t *Table) Create(ctx context.Context, start rules.Position) error {
 	return t.catalog.create(ctx, schema, &spec, properties)
 }
 
-// Load reads the table's current state. After rules.Gaps the table is loaded too, but the only
-// commit that may follow is an Append that records them.
+// Load reads the table's current state. If it returns rules.Gaps, the table is still loaded, but the next commit must be an
+// Append that records those gaps.
 func (t *Table) Load(ctx context.Context) error {
 	meta, url, err := t.catalog.load(ctx)
 	switch {
@@ -221,8 +221,8 @@ func (t *Table) Gaps() (gaps []rules.Gap) {
 	return gaps
 }
 
-// Extend commits the columns that the shapes need, and the name of the partition's column unless
-// that is "". It reports whether the table had them already.
+// Extend commits any new columns that the record schemas need, and renames the Kafka partition column unless partition is "". had
+// reports that no change was needed.
 func (t *Table) Extend(ctx context.Context, shapes []*columns.Shape, fromRegistry bool, partition string) (had bool, _ error) {
 	current, layout := t.Schema(), layoutOf(t.meta)
 	layout.Extend(shapes...)
@@ -259,7 +259,7 @@ func (t *Table) HasColumnsFor(shape *columns.Shape) bool {
 	return after.Equals(before)
 }
 
-// Append commits files with the position after their records, and records gaps before that position.
+// Append commits the added data files together with the new topic position to, and records any accepted gaps before it.
 func (t *Table) Append(ctx context.Context, added []iceberg.DataFile, to rules.Position, gaps rules.Gaps) error {
 	properties := iceberg.Properties{}
 	if len(gaps) > 0 {

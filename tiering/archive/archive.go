@@ -156,7 +156,7 @@ type partitionTask struct {
 	failures          int
 	timer             *time.Timer // ends the backoff after a failure
 	lastErr           error
-	// intents are left from uploads that failed or were cancelled, for the next attempt.
+	// intents holds the catalog entries of failed or cancelled uploads, so that the next attempt can reuse them.
 	intents []*uploadIntent
 	timeout upload.AdaptiveTimeout
 	stall   stallDetector
@@ -314,7 +314,7 @@ func (a *Archiver) schedule() {
 	}
 }
 
-// replica returns a hosted replica, unless it is withheld.
+// replica returns a hosted replica, or false if it is absent or its CheckWritable forbids changes.
 func (a *Archiver) replica(tp cluster.TopicPartition) (Replica, bool) {
 	r, ok := a.cfg.Replica(tp)
 	return r, ok && r.CheckWritable() == nil
@@ -340,7 +340,7 @@ func (a *Archiver) checkPartition(tp cluster.TopicPartition, eager bool) time.Ti
 	return a.cfg.Now()
 }
 
-// dropTask removes a partition's task. A task that has a worker turn stays, and is due again afterwards.
+// dropTask removes a partition's task, unless the task is queued or running. Such a partition is checked again later.
 func (a *Archiver) dropTask(tp cluster.TopicPartition) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

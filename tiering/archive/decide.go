@@ -76,9 +76,9 @@ func nextAction(s uploadState) uploadAction {
 	return actionUpload
 }
 
-// importDue reports whether the leader must begin an import before it uploads (A8). The
-// controller demands one when it tiers a compacted topic. Only the logs show that a topic
-// was compacted earlier.
+// importDue reports whether the leader must begin an import, which replaces all remote objects with its
+// local log (A8). The controller requests an import when it tiers a compacted topic. If the topic was
+// compacted only in the past, the leader must detect that from its log.
 func (s uploadState) importDue() bool {
 	sum := s.summary
 	end := max(sum.RemoteEnd, sum.LogStart, s.logStart)
@@ -105,10 +105,9 @@ func (s uploadState) resumeBatchIsLost(firstLocal cluster.Offset) bool {
 	return s.summary.RemoteEnd < firstLocal && firstLocal <= s.logStart
 }
 
-// delaysUpload tells whether the segment's upload is put off (remote.copy.lag): until
-// it is old enough, or enough of the log follows it, whatever comes first, and at the
-// latest until local retention wants it gone. later is the size of the log after it.
-// Imports and max.compaction.lag.ms do not wait.
+// delaysUpload reports whether remote.copy.lag.* postpones a segment's upload. The delay ends when the
+// segment is old enough, enough bytes follow it, or local retention would delete it. later is the size of
+// the log after the segment. Uploads for an import or for max.compaction.lag.ms are never delayed.
 func (s uploadState) delaysUpload(segment locallog.SegmentInfo, later int64) bool {
 	lag, bytes := s.settings.TierCopyLag, s.settings.TierCopyLagBytes
 	erases := s.settings.TierCompacted && s.settings.MaxCompactionLag < config.Forever
@@ -125,8 +124,8 @@ func (s uploadState) delaysUpload(segment locallog.SegmentInfo, later int64) boo
 	return s.now.Sub(written) < min(lag, s.settings.LocalRetentionTime)
 }
 
-// expired tells whether total retention removes the segment with everything
-// before it anyway; later is the size of the log after it.
+// expired reports whether the topic's total retention would delete this segment and all earlier ones. later
+// is the size of the log after the segment.
 func (s uploadState) expired(segment locallog.SegmentInfo, later int64) bool {
 	if !s.settings.CleanupPolicy.Delete() {
 		return false

@@ -16,9 +16,9 @@ import (
 // upload has failed.
 const uploadFailureTTL = time.Minute
 
-// storeHealth tracks whether the store can be used. It probes the store rarely, and at
-// once when an upload or a renewal of the claim fails. The renewals never pause, so
-// they show an outage to an idle broker. monitor.go adds what the guard observes.
+// storeHealth tracks whether the object store is usable. It probes the store periodically, and immediately
+// when an upload or a lease renewal fails. Renewals run continuously, so even an idle broker notices an
+// outage. monitor.go adds the observations of objstore.Guard.
 type storeHealth struct {
 	ownership     *location.Ownership
 	store         objstore.Store

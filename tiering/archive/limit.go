@@ -7,9 +7,9 @@ import (
 	"strandline/internal/cluster"
 )
 
-// awaitRateLimit waits until Config.Limit allows a segment's upload. It must come before the
-// intent, so that no deadline runs meanwhile. A wait can take hours. If the upload is no
-// longer due after it, it returns false and charges nothing, and the caller decides again.
+// awaitRateLimit waits until Config.Limit allows a segment's upload. The wait can take hours, so call it
+// before the upload is registered in the catalog, which starts its deadline. If the upload is no longer
+// needed after the wait, it returns false and consumes none of the limit.
 func (a *Archiver) awaitRateLimit(ctx context.Context, tp cluster.TopicPartition, segment locallog.SegmentInfo, epoch cluster.LeaderEpoch) bool {
 	turn := a.cfg.Limit.Take(segment.Bytes)
 	if turn.HasBegun() {

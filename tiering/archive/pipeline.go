@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// inFlightBytesTarget is the size of a partition's uploads that keeps every stream to the
-	// store busy. Beyond it only a second upload starts, to fill the pauses of the first.
+	// inFlightBytesTarget is how many bytes of one partition must be in flight to saturate the connections to
+	// the store. Above it, at most two uploads run, so that one can send while the other pauses.
 	inFlightBytesTarget = 1 << 30
 	// deadlineSafetyFactor limits a partition's uploads in flight to 1/8 of what the deadline allows.
 	deadlineSafetyFactor = 8
@@ -170,8 +170,8 @@ func (p *uploadPipeline) awaitOldest() *uploadAttempt {
 	return f
 }
 
-// keepIntent saves the intent of an unpublished upload for the next attempt, which
-// then finds the object if the store has it.
+// keepIntent remembers the catalog entry of an unpublished upload. The next attempt then reuses its key,
+// and finds the object if it was stored after all.
 func (p *uploadPipeline) keepIntent(ctx context.Context, f *uploadAttempt) {
 	switch {
 	case f.intentUnusable:

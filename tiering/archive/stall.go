@@ -8,19 +8,19 @@ import (
 	"strandline/internal/cluster"
 )
 
-// stallTime is how long the decided records must end at one offset before a part of a
-// segment is uploaded. Followers usually have the whole segment within milliseconds.
+// stallTime is how long the last stable offset must stand still inside a sealed segment before the part
+// below it is uploaded. Followers usually replicate the whole segment within milliseconds.
 const stallTime = 500 * time.Millisecond
 
-// stallDetector notices that the end of a sealed segment stays undecided. Followers with
-// full disks cannot copy that end before the store has the records that they hold.
+// stallDetector detects that the last stable offset is stuck inside a sealed segment. Followers with full
+// disks cannot replicate the rest of the segment until an upload lets them delete local records.
 type stallDetector struct {
 	at    cluster.Offset
 	since time.Time
 }
 
-// decidedPart returns the decided part of the next segment, once it is urgent and has
-// stopped growing. It is for a leader that has no whole segment to offer.
+// decidedPart returns the part of the next segment below the last stable offset, if its upload is urgent
+// and that offset is stuck. It is used when no whole segment is ready for upload.
 func (w *stallDetector) decidedPart(s uploadState, st partition.Status) []locallog.SegmentInfo {
 	from, end := max(s.summary.RemoteEnd, st.LogStartOffset), st.LastStableOffset
 	if w.at != end || s.now.Before(w.since) {

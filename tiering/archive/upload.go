@@ -42,7 +42,7 @@ type uploadIntent struct {
 	cancelAt time.Time
 }
 
-// usable tells whether the intent can still be carried out.
+// usable reports whether the registered upload can still be retried under this leader epoch and store location.
 func (i *uploadIntent) usable(epoch cluster.LeaderEpoch, location string) bool {
 	return i.epoch == epoch && i.span.Location == location && time.Until(i.cancelAt) > uploadMinTime
 }
@@ -194,7 +194,7 @@ func (f *uploadAttempt) uploaded() bool {
 	}
 }
 
-// upload verifies a segment, announces it and puts its object into the store.
+// upload verifies a segment, registers the upload in the catalog, and writes the segment's object to the store.
 func (a *Archiver) upload(ctx context.Context, r Replica, f *uploadAttempt) error {
 	if err := awaitClosed(ctx, f.admitAfter); err != nil {
 		return err
@@ -239,8 +239,8 @@ func (a *Archiver) upload(ctx context.Context, r Replica, f *uploadAttempt) erro
 		if ctx.Err() == nil {
 			a.health.putFailed(err)
 		}
-		// An upload left in the store can be aborted only under a key that never
-		// becomes live, so the next attempt takes a new one.
+		// An unfinished upload can be aborted in the store only if its key is never published, so the next attempt
+		// must use a new key.
 		late := errors.Is(ctx.Err(), context.DeadlineExceeded)
 		f.intentUnusable = late || errors.Is(err, objstore.ErrExists) || errors.Is(err, objstore.ErrUploadNotAborted)
 		return fmt.Errorf("upload %q: %w", f.in.span.Key, err)
@@ -281,8 +281,8 @@ func (a *Archiver) submitIntent(ctx context.Context, tp cluster.TopicPartition, 
 	return nil
 }
 
-// abandonIntents gives up intents. Where the catalog cannot be told, the sweeper finds
-// them by their deadlines.
+// abandonIntents marks registered uploads as abandoned in the catalog. If that fails, the sweeper cleans
+// them up after their deadlines.
 func (a *Archiver) abandonIntents(ctx context.Context, tp cluster.TopicPartition, intents ...*uploadIntent) {
 	for _, in := range intents {
 		err := a.submit(ctx, request.AbandonSegment{Partition: tp, LeaderEpoch: in.epoch, ID: in.span.ID})

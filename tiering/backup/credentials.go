@@ -12,8 +12,8 @@ import (
 	"strandline/metadata/request"
 )
 
-// A broker registers its remote.backup.credentials.enable as one of these two features. The
-// metadata then has the setting of a broker that is down. Their range is empty, so no release
+// A broker advertises its remote.backup.credentials.enable by registering one of these two features, so the
+// setting is known even while the broker is down. The features have an empty version range, so no release
 // shows them to clients or lets them be finalised.
 const (
 	credentialsOnFeature  = "strandline.backup.credentials.on"

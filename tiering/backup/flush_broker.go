@@ -23,9 +23,9 @@ type FlushItem struct {
 	Sealed bool           `json:"sealed"`
 	Start  cluster.Offset `json:"start"`
 	End    cluster.Offset `json:"end"`
-	// Generation is the catalog's generation at sealing. An older manifest would bring erased values back.
+	// Generation is the compaction generation at sealing. Recovering from an older manifest would restore erased values.
 	Generation int64 `json:"generation,omitempty"`
-	// Damaged says that the last step met a bad object. The manifest must then name its repair.
+	// Damaged is set if the flush found a bad object. The flush then waits until a manifest lists the replacement.
 	Damaged bool `json:"damaged,omitempty"`
 
 	// Bytes is the size of the segments that are still to upload.

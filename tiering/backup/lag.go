@@ -40,7 +40,7 @@ func whyNeverUploads(s config.Topic) string {
 	return ""
 }
 
-// UnsavedRecords is the part of a partition's decided records that the store lacks.
+// UnsavedRecords describes a partition's records below the last stable offset that are not in the object store yet.
 type UnsavedRecords struct {
 	// Records counts offsets, so it includes markers and aborted records.
 	Records int64
@@ -48,7 +48,7 @@ type UnsavedRecords struct {
 	Since time.Time
 }
 
-// savedEnd is the offset below which the store lacks nothing.
+// savedEnd returns the offset below which every record has been uploaded or deleted.
 func savedEnd(s *partition.Status) cluster.Offset { return max(s.RemoteEndOffset, s.LogStartOffset) }
 
 // UnsavedRecords returns the records of a partition that would be lost if all disks were lost now.
@@ -60,7 +60,8 @@ func (k *Writer) UnsavedRecords(s *partition.Status) UnsavedRecords {
 	return unsavedRecordsOf(s, time.UnixMilli(t.CreatedMs))
 }
 
-// unsavedRecordsOf needs topicCreated as a lower bound: after a restart, a producer's timestamp dates a segment.
+// unsavedRecordsOf describes a partition's records that are not uploaded yet. Since is never before
+// topicCreated, because after a restart a segment's age comes from a producer's timestamp.
 func unsavedRecordsOf(s *partition.Status, topicCreated time.Time) UnsavedRecords {
 	from := savedEnd(s)
 	for _, segment := range s.Segments {

@@ -18,12 +18,12 @@ const (
 	concurrentReadsMax = 16
 )
 
-// Backup is what the cluster of one owner generation left in the store.
+// Backup holds the metadata snapshot and the group offsets that one cluster wrote while it owned the store.
 type Backup struct {
 	Generation uint64
 	// Snapshot is nil if none is intact.
 	Snapshot *Snapshot
-	// Offsets has the last intact object of each series.
+	// Offsets holds the newest intact backup of each partition of __consumer_offsets.
 	Offsets []*Offsets
 	// Damaged lists the unreadable objects that were skipped.
 	Damaged []DamagedObject
@@ -34,7 +34,7 @@ type DamagedObject struct {
 	ObjectName
 	Key string
 	Err error
-	// Replaced says that an earlier object of the series stands in for it.
+	// Replaced is set if an older, intact version of the object was used instead.
 	Replaced bool
 }
 

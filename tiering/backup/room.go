@@ -10,16 +10,16 @@ import (
 // them. A disk that other files have filled would otherwise cause an object for every batch.
 const freeableBytesMin = 1 << 20
 
-// FlushFullDisks takes a flush of this broker's replicas on full disks one step
-// further. A replica may remove only what the store has, and only its leader uploads.
+// FlushFullDisks asks the leaders to upload the records of this broker's replicas on full disks. A replica
+// can free space only by deleting uploaded records, and only the leader uploads.
 func (f *Flusher) FlushFullDisks(ctx context.Context) {
 	if items := unsavedItems(f.OnFullDisks()); len(items) > 0 {
 		f.advanceOnBrokers(ctx, f.Writer.cfg.Image(), items)
 	}
 }
 
-// unsavedItems returns an item for each tiered replica with records that the store lacks. It
-// ends where that replica does, so repeating it seals no further segment on the leader.
+// unsavedItems returns a flush item for each tiered replica with records that are not uploaded. Each item ends at the replica's
+// own end offset, so repeating the request does not make the leader seal more segments.
 func unsavedItems(replicas []partition.Status) (items []FlushItem) {
 	var bytes int64
 	for i := range replicas {

@@ -23,10 +23,10 @@ const (
 	saveInterval       = 30 * time.Second
 	saveTimeout        = 2 * time.Minute
 	concurrentSavesMax = 8
-	// versionsKept leaves objects to fall back on if the last one is damaged.
+	// versionsKept is how many versions of a backup object are kept, as fallbacks in case the newest is damaged.
 	versionsKept = 3
-	// A sequence is the writer's position, followed by this many bits that count the
-	// objects written at that position.
+	// positionShift splits ObjectName.Sequence: the high bits hold writerPosition.position, and this many low
+	// bits count the objects written at that position.
 	positionShift = 16
 )
 
@@ -44,18 +44,18 @@ const (
 	onRecovery                    // `tier recover`: writes the series although the recovery has not ended
 )
 
-// mustAwaitRecovery reports whether a series must wait for a recovery (B6).
+// mustAwaitRecovery reports whether saving the snapshot or the group offsets must wait for a recovery to finish (B6).
 func (o saveTrigger) mustAwaitRecovery(img *image.Image, id Series) bool {
 	return o != onRecovery && (img.Recovering() || id == SnapshotSeries && len(img.TopicsWithHold(cluster.HoldOffline)) > 0)
 }
 
-// forcesWrite reports whether a series is written although it has not changed. A plan
-// shows the snapshot's date, and an old date after a flush would read as a failure.
+// forcesWrite reports whether to write a backup object even if it is unchanged. A flush always writes the
+// snapshot, because `tier recover` shows its date, and an old date would suggest that the flush failed.
 func (o saveTrigger) forcesWrite(id Series) bool { return o == onFlush && id == SnapshotSeries }
 
 type digest [sha256.Size]byte
 
-// seriesContent is a Snapshot or an Offsets, read at one position.
+// seriesContent is the content of one backup object: a metadata Snapshot or the Offsets of groups.
 type seriesContent struct {
 	sum    digest
 	empty  bool
@@ -72,8 +72,8 @@ func contentOf[T Snapshot | Offsets](c *T, createdMs *int64, empty bool) seriesC
 	}}
 }
 
-// writerPosition says where the writer of a series stands. term changes whenever another
-// broker may have written. position is the metadata's index, or the offsets partition's end.
+// writerPosition identifies the state that a backup object is made from. term changes whenever another broker may have written
+// the backup. position is the metadata log index, or the end offset of the __consumer_offsets partition.
 type writerPosition struct {
 	term     int64
 	position uint64
@@ -96,7 +96,7 @@ type seriesState struct {
 	err          error
 }
 
-// snapshotWriter returns the broker that writes snapshots. A controller may have no store.
+// snapshotWriter returns the broker that writes metadata snapshots. The controller is not used, as it may have no object store.
 func snapshotWriter(img *image.Image) cluster.BrokerID {
 	writer := cluster.NoBroker
 	for _, b := range img.Brokers() {
@@ -107,7 +107,7 @@ func snapshotWriter(img *image.Image) cluster.BrokerID {
 	return writer
 }
 
-// writerPositionOf returns this broker's position in a series, or false if another broker writes the series.
+// writerPositionOf returns this broker's position in the log that id backs up, or false if another broker writes that backup.
 func (k *Writer) writerPositionOf(id Series) (writerPosition, bool) {
 	img := k.cfg.Image()
 	if id == SnapshotSeries {
@@ -136,7 +136,7 @@ func (k *Writer) readContent(id Series, s *seriesState) (seriesContent, error) {
 	return contentOf(o, &o.CreatedMs, len(o.Groups)+len(o.Queues) == 0), err
 }
 
-// saveAll brings the series that this broker writes up to date.
+// saveAll saves each backup that this broker is responsible for: the metadata snapshot, group offsets, or both.
 func (k *Writer) saveAll(ctx context.Context) {
 	if !k.StoreInUse() {
 		k.mu.Lock()
@@ -162,8 +162,8 @@ func (k *Writer) saveAll(ctx context.Context) {
 	_ = save(SnapshotSeries)
 }
 
-// saveFirstSnapshot writes a snapshot at a new cluster's first upload, if that
-// precedes the first tick. A recovery takes records without a snapshot for a loss.
+// saveFirstSnapshot writes a metadata snapshot as soon as a new cluster uploads a segment, without waiting
+// for the periodic save. A recovery would report data loss if it found segments but no snapshot.
 func (k *Writer) saveFirstSnapshot(ctx context.Context) {
 	if k.hasUploads() {
 		return
@@ -180,8 +180,8 @@ func (k *Writer) saveFirstSnapshot(ctx context.Context) {
 	}
 }
 
-// saveNewQueues saves created and reset queues without waiting for the tick. After a recovery
-// without them, their groups would skip records. It does the same for the configs of groups.
+// saveNewQueues backs up newly created or reset share partitions, and changed group configs, without waiting for the periodic
+// save. If a recovery lacked those share partitions, their groups would skip records.
 func (k *Writer) saveNewQueues(ctx context.Context) {
 	due, failures := map[Series]saveTrigger{}, 0
 	var pause <-chan time.Time
@@ -231,7 +231,7 @@ func (k *Writer) hasUploads() bool {
 	return false
 }
 
-// save returns nil once the store has the present content of a series.
+// save writes the metadata snapshot or the group offsets that id selects. It returns nil once the stored copy is current.
 func (k *Writer) save(ctx context.Context, id Series, on saveTrigger) error {
 	k.mu.Lock()
 	s := k.series[id]
@@ -290,8 +290,8 @@ func (k *Writer) updateSeries(ctx context.Context, id Series, s *seriesState, on
 	return k.cfg.Ownership.WhileOwner(ctx, func(ctx context.Context) error { return k.writeIfChanged(ctx, layout, id, s, on) })
 }
 
-// writeIfChanged adds an object unless the last one has the same content. The listing
-// precedes the confirmation, so an object past this broker's position is not a successor's.
+// writeIfChanged writes a backup object unless the newest one has the same content. It lists the objects before it confirms that
+// this broker is still the writer, so a listed object cannot come from a broker that took over.
 func (k *Writer) writeIfChanged(ctx context.Context, layout manifest.Layout, id Series, s *seriesState, on saveTrigger) error {
 	first := ObjectName{Generation: k.cfg.Ownership.Generation(), Series: id}
 	if !s.known {
@@ -340,7 +340,7 @@ func (k *Writer) writeIfChanged(ctx context.Context, layout manifest.Layout, id 
 	return nil
 }
 
-// next names the object after n. A writer that is behind n begins a new epoch (B4).
+// next returns the name of the version after n. If position is behind n, as after a restore, it raises the epoch (B4).
 func (n ObjectName) next(position uint64) ObjectName {
 	if n.Sequence>>positionShift > position {
 		n.Epoch, n.Sequence = n.Epoch+1, 0
@@ -360,7 +360,7 @@ func (k *Writer) prune(ctx context.Context, layout manifest.Layout, s *seriesSta
 	}
 }
 
-// loadSeries lists a series and reads its last object. A damaged one equals no content.
+// loadSeries lists the versions of a backup object and reads the newest. A damaged version never counts as up to date.
 func (k *Writer) loadSeries(ctx context.Context, layout manifest.Layout, first ObjectName, s *seriesState) error {
 	s.names, s.sum, s.access = nil, digest{}, nil
 	for info, err := range k.cfg.Store.List(ctx, first.SeriesPrefix(layout), "") {

@@ -42,9 +42,9 @@ type Config struct {
 	Due   *due.Queue
 	Gate  Gate
 	Guard Guard
-	// Queues reads the queues of share groups in a partition of OffsetsTopic.
+	// Queues reads the share groups' partition states from a partition of OffsetsTopic.
 	Queues func(partition int32, fn func(group.StoredQueue)) error
-	// NewQueues names a partition of OffsetsTopic in which queues were created or reset.
+	// NewQueues receives each partition of OffsetsTopic in which a share group's state was created or reset.
 	NewQueues <-chan int32
 	// Committed reads the committed offsets in a partition of OffsetsTopic.
 	Committed    func(partition int32, fn func(groupID string, o group.StoredOffset)) error

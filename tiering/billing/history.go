@@ -17,7 +17,7 @@ const (
 	sampleInterval   = time.Hour
 )
 
-// history holds the earlier totals of some counters, oldest first. A projection starts at the first.
+// history holds past samples of a set of counters, oldest first. Monthly projections measure growth from the oldest sample.
 type history[K comparable] []sample[K]
 
 type sample[K comparable] struct {

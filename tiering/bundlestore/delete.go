@@ -137,8 +137,8 @@ func (d *deleter) reportOutcome(err error) {
 	d.s.deletionErr = lasting
 }
 
-// listingDue reports whether the store may hold bundles. Brokers write some that this
-// one never reads, so even an idle one lists now and then.
+// listingDue reports whether it is time to list the bundles in the store. Even an idle broker lists them
+// occasionally, because other brokers write bundles that it never reads.
 func (d *deleter) listingDue() bool {
 	return d.listed.IsZero() || d.uses != d.s.uses.Load() ||
 		d.Used() && time.Since(d.listed) >= max(d.s.cfg.Settings.Retention, idleListIntervalMin)
@@ -245,8 +245,8 @@ func (d *deleter) delete(ctx context.Context, old []objstore.Info) error {
 	return err
 }
 
-// storeClock bounds the store's time from below. It adds local durations to the store's own
-// stamps, so no broker's wall clock affects a bundle's age (U5).
+// storeClock estimates a lower bound of the object store's current time, by adding locally elapsed time to
+// timestamps from the store. A bundle's age thus does not depend on any broker's wall clock (U5).
 type storeClock []clockSample
 
 type clockSample struct{ stamp, at time.Time }

@@ -106,8 +106,8 @@ func (s *Store) putHedged(caller context.Context, body objstore.Body) (bundle.ID
 	}
 }
 
-// hedgeAfter is the age at which a PUT counts as slow. It follows the usual duration, so that
-// a distant store is not paid twice for every bundle.
+// hedgeAfter returns how long a PUT may run before a second PUT is started. The delay adapts to the average
+// latency, so that a distant store does not get every bundle twice.
 func (s *Store) hedgeAfter() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()

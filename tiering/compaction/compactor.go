@@ -43,7 +43,7 @@ type Compactor struct {
 type leadership struct {
 	replica Replica
 	epoch   cluster.LeaderEpoch
-	// held: a recovery allows only indexing. withheld: no work is allowed. Erasure can be overdue in both.
+	// held is set if a recovery allows only indexing, and withheld if no work is allowed. Erasure deadlines still apply.
 	held, withheld bool
 }
 

@@ -10,7 +10,7 @@ import (
 // planSummary is a partition's compaction status and next deadlines, as the planner last computed them.
 type planSummary struct {
 	status Status
-	// wake is the next time at which the plan changes by itself; zero: never.
+	// wake is the next time at which work may become due without any other change, or zero if there is none.
 	wake time.Time
 	// eraseBy is the earliest time by which a superseded record must be erased, or zero.
 	eraseBy time.Time

@@ -52,7 +52,7 @@ func (m merger) extendGroup(g objectGroup, i int) (objectGroup, bool) {
 	case m.hasMaxLag() && seam > m.clean:
 		return g, false // the output has the last upload time, which would delay erasure
 	case m.settings.CleanupPolicy.Delete() && g.oldest != math.MaxInt64:
-		// Retention goes by an object's newest record.
+		// Limit the time span of a merged object, because retention deletes it only when its newest record expires.
 		return g, g.oldest >= 0 && g.newest-g.oldest <= m.settings.SegmentAge.Milliseconds()
 	}
 	return g, true

@@ -42,9 +42,9 @@ func (s *planner) objectsToIndex() []liveObject {
 	return rest[:n]
 }
 
-// cleanPointToRecord returns the clean point to send to the catalog, if that would
-// move the clean point or the purge point. A clean point that frees no tombstone or
-// marker is not recorded, since it would delay the next one.
+// cleanPointToRecord returns the offset up to which the partition is fully compacted (the clean point), if
+// recording it in the catalog would advance the clean point or the offset below which tombstones may be
+// removed. It skips a clean point that frees no tombstone or marker, since that would delay the next one.
 func (s *planner) cleanPointToRecord() (cluster.Offset, bool) {
 	at, waiting := s.purgeAt()
 	if waiting && at.After(s.now) || s.purgeWait() == config.Forever {
@@ -99,9 +99,8 @@ func (s *planner) rewriteReasons() []rewriteReason {
 	return reasons
 }
 
-// cleanPointTarget returns the highest offset to which raising the clean point is
-// worth the cost, or 0. The cost is to rewrite the objects that hold the clean point
-// back, and later the objects that consist largely of tombstones and markers.
+// cleanPointTarget returns the highest offset up to which full compaction is worth its cost, or 0. The cost is rewriting the
+// objects that still hold superseded values, and later those that consist mostly of tombstones and markers.
 func (s *planner) cleanPointTarget() (to cluster.Offset) {
 	if s.purgeWait() == config.Forever {
 		return 0

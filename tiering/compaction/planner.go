@@ -49,8 +49,8 @@ func (s *planner) objectIndexAt(o cluster.Offset) int {
 	return sort.Search(len(s.objects), func(i int) bool { return s.objects[i].End > o })
 }
 
-// importMayReplaceObjects reports whether a replica that lacks tombstones below an
-// offset would have to import its log, and still could (X8).
+// importMayReplaceObjects reports whether a new leader that has removed tombstones below an offset would
+// need to replace the remote objects with its own log, and would still be allowed to (X8).
 func (s *planner) importMayReplaceObjects(below cluster.Offset) bool {
 	return s.summary.Floor <= s.summary.LogStart && s.summary.RemoteEnd < below
 }
@@ -58,8 +58,8 @@ func (s *planner) importMayReplaceObjects(below cluster.Offset) bool {
 // indexedObjects returns the objects that are completely in the key index.
 func (s *planner) indexedObjects() []liveObject { return s.objects[:s.objectIndexAt(s.position)] }
 
-// cleanPoint is an object boundary below which no record has an older value in the
-// tier. It is never below the recorded one.
+// cleanPoint returns an object boundary such that all values superseded by records below it have been
+// removed from the store. It is never below the clean point recorded in the catalog.
 func (s *planner) cleanPoint() cluster.Offset {
 	point := s.position
 	for i := range s.objects {
@@ -81,12 +81,12 @@ func (s *planner) purgePoint() cluster.Offset {
 	return s.summary.PurgePoint
 }
 
-// purgeWait is how long a clean point waits to become the purge point.
+// purgeWait returns how long after a clean point is recorded the tombstones below it may be removed.
 func (s *planner) purgeWait() time.Duration {
 	return s.settings.DeleteRetention + min(s.deleteDelay, config.Forever-s.settings.DeleteRetention)
 }
 
-// purgeAt is when the recorded clean point becomes the purge point, or false if it already has.
+// purgeAt returns when the tombstones below the recorded clean point become removable, or false if they already are.
 func (s *planner) purgeAt() (time.Time, bool) {
 	return time.UnixMilli(s.summary.CleanPointMs).Add(s.purgeWait()), s.summary.CleanPoint > s.summary.PurgePoint
 }
@@ -147,7 +147,7 @@ func (s *planner) isEligible(o *liveObject) bool {
 	return !s.minLagEndsAt(o).After(s.now) && !o.retryAt.After(s.now)
 }
 
-// supersededAt is the upload time of the first record that has an older value in o.
+// supersededAt returns the upload time of the first record that supersedes a value in o.
 func (s *planner) supersededAt(o *liveObject) (time.Time, bool) {
 	from, ok := o.supersededFrom()
 	if !ok {
@@ -156,9 +156,8 @@ func (s *planner) supersededAt(o *liveObject) (time.Time, bool) {
 	return s.objects[min(s.objectIndexAt(from), len(s.objects)-1)].uploadedAt(), true
 }
 
-// eraseAt is when max.compaction.lag.ms has an object rewritten, whether or not enough
-// is dead. Sealing has used a quarter of the lag, this wait is the second quarter, and
-// half of the lag is left for the work.
+// eraseAt returns when an object must be rewritten to meet max.compaction.lag.ms, however few of its records are superseded. A
+// quarter of the lag is allowed for sealing the segment, a quarter for this wait, and half for the rewrite.
 func (s *planner) eraseAt(o *liveObject) (time.Time, bool) {
 	if !s.hasMaxLag() {
 		return time.Time{}, false

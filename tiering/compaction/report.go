@@ -97,9 +97,8 @@ func (c *Compactor) erasureIsUrgent(t *partitionTask, summary catalog.Summary, s
 	return !deadline.IsZero() && deadline.Sub(c.cfg.Now()) <= settings.MaxCompactionLag/2
 }
 
-// erasureOverdue is the time since the earliest deadline of erasure. Records that are
-// not indexed yet count as if they superseded others. A new leader gets half the lag
-// to find out.
+// erasureOverdue returns by how much the partition has missed max.compaction.lag.ms. Records that are not indexed yet are assumed
+// to supersede older values. A new leader has a grace period of half the lag to index them.
 func (c *Compactor) erasureOverdue(t *partitionTask, summary catalog.Summary, out planSummary) time.Duration {
 	settings := t.replica.Settings()
 	if settings.MaxCompactionLag == config.Forever {

@@ -27,7 +27,7 @@ import (
 const (
 	// writeBufferBytes is how much output is gathered for one write.
 	writeBufferBytes = 256 << 10
-	// swapAttempts is how often a swap is sent while its answer is lost.
+	// swapAttempts bounds the attempts to replace objects in the catalog when the controller's response is lost.
 	swapAttempts = 3
 )
 
@@ -215,8 +215,8 @@ func (r *rewrite) filterInput(ctx context.Context, out io.Writer, o *liveObject)
 	return x, err
 }
 
-// uploadAndSwap announces the output, uploads it and swaps it in. After an error the
-// inputs are still live, or the key index finds out that they are not (X2).
+// uploadAndSwap registers and uploads the output object, then replaces the inputs with it in the catalog.
+// If the replacement succeeded despite an error, the key index detects that later (X2).
 func (r *rewrite) uploadAndSwap(ctx context.Context, output *segmentobject.Object) error {
 	// Wait for the rate limit before the upload, so that throttling cannot make it miss its deadline.
 	if err := r.cfg.Pace(ctx, output.Size()); err != nil {
@@ -284,9 +284,8 @@ func (r *rewrite) recordStats(bytes int64) {
 		"bytes_before", before, "bytes_after", bytes)
 }
 
-// reindex gives the key index the counts of the live object that has the filtered
-// records. The keys are forgotten first: a crash in between leaves the ids of the
-// inputs, and so a rebuild.
+// reindex updates the key index with the record counts of the rewritten object. It removes the dropped keys first. After a crash
+// between the two steps, the index still has the ids of the input objects, which triggers a rebuild.
 func (r *rewrite) reindex(id cluster.SegmentID, bytes int64) error {
 	if err := r.forget.Commit(); err != nil {
 		return err

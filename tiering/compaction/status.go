@@ -77,7 +77,7 @@ type Stats struct {
 	IndexedBytes, DownloadedBytes int64
 	// UploadedBytes are the outputs of rewrites, also those that were never swapped in.
 	UploadedBytes int64
-	// RemovedBytes is how much smaller swaps have made the stored batches.
+	// RemovedBytes is the number of bytes by which compaction has shrunk the stored batches.
 	RemovedBytes int64
 	Running      int // partitions being compacted now
 }

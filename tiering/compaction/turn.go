@@ -131,9 +131,8 @@ func (t *workerTurn) awaitUpload() error {
 	return nil
 }
 
-// runRewrites carries out jobs in order, until one fails or the turn's time is over.
-// The planner's snapshot ages meanwhile, which is safe: the key index is claimed, and
-// an older log start or purge point only keeps more.
+// runRewrites runs jobs in order, until one fails or the time slice ends. The planner's snapshot may become stale meanwhile. That
+// is safe: this worker has exclusive use of the key index, and stale offsets only make a rewrite keep more records.
 func (t *workerTurn) runRewrites(ctx context.Context, jobs []rewriteJob) error {
 	if len(jobs) == 0 {
 		return nil
@@ -191,8 +190,8 @@ func (t *workerTurn) refreshPlanner() error {
 	return nil
 }
 
-// reconcileKeyIndex makes the key index fit the live objects (X2). It starts the index
-// again if an object below its position is not the one that it has read.
+// reconcileKeyIndex brings the key index in line with the catalog (X2). It resets the index if an object
+// that was already indexed has been replaced.
 func (t *workerTurn) reconcileKeyIndex(summary catalog.Summary, live []catalog.Segment) error {
 	start := summary.RemoteEnd
 	if len(live) > 0 {
@@ -279,7 +278,8 @@ func (t *workerTurn) indexObject(ctx context.Context, feed *keyindex.Feed, o *li
 	return nil
 }
 
-// recordCleanPoint submits the clean point. The catalog may change nothing, since the controller's clock decides.
+// recordCleanPoint tells the catalog up to which offset the partition is fully compacted. The request may
+// have no effect, depending on the controller's clock.
 func (t *workerTurn) recordCleanPoint(ctx context.Context, point cluster.Offset) error {
 	t.setActivity(Recording, "recording that no record below offset %d has an older value", point)
 	before := t.s.summary

@@ -11,8 +11,8 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// readOwner reads an owner object. The remedy for a damaged one is to write it
-// again: without it, the store could be claimed under another location id.
+// readOwner reads an owner object. If it is damaged, the error tells the operator to rewrite it. Deleting
+// it would let the store be claimed under another location id.
 func (o *Ownership) readOwner(ctx context.Context, key string) (Owner, error) {
 	b, err := objstore.ReadAll(ctx, o.cfg.Store, key, ownerBytesMax)
 	if err != nil {

@@ -27,7 +27,7 @@ const (
 	acceptLossName = "accept-data-loss"
 )
 
-// Files are a node's files about its object store.
+// Files gives access to the local files in which a node records its object store and its claims to that store.
 type Files struct {
 	FS disk.FS
 	// Ballast is FS with space reserved for writes to MetadataDir.
@@ -65,8 +65,8 @@ func (f Files) ClaimRecordRemoved() bool {
 	return f.hasClaimMirror() && !f.exists(f.path(claimRecordName))
 }
 
-// ForgetRestoredClaims follows a repair of the metadata. Without a mirror, the restored
-// record would make this broker's own later claims look like a copy's.
+// ForgetRestoredClaims removes remote-claim.json after a metadata repair, unless a log directory mirrors it. The outdated file
+// would make this broker's own later claims look like those of a process on a copy of its disks.
 func (f Files) ForgetRestoredClaims() error {
 	if f.hasClaimMirror() {
 		return nil

@@ -37,9 +37,8 @@ type Config struct {
 	Logger     *slog.Logger
 }
 
-// Gate decides what a broker may do in its store. It joins the comparison with the
-// other brokers, the cluster's ownership and the metadata. A start calls
-// InitOwnership, Verify and Start, in this order.
+// Gate decides whether a broker may upload to and delete from its object store. It combines the metadata, the store's ownership,
+// and the check that all brokers share one store. At startup, call InitOwnership, Verify and Start, in this order.
 type Gate struct {
 	*Checker
 	cfg         Config
@@ -140,6 +139,6 @@ func (g *Gate) SweepsDeletedTopics() bool {
 	return g.IsResponsibleForSweeps()
 }
 
-// TierIsOff reports whether the brokers have different stores, which no topic needs.
-// It is false for a nil Gate, which is a node without a store.
+// TierIsOff reports whether tiering is disabled because the brokers have different stores and no topic uses
+// them. It returns false for a nil Gate, which stands for a node without a store.
 func (g *Gate) TierIsOff() bool { return g != nil && g.Problem() != nil && !g.InUse() }

@@ -521,8 +521,7 @@ func (o *Ownership) claimKey(number uint64) string {
 	return fmt.Sprintf("%s%020d", o.claimPrefix(), number)
 }
 
-// lastClaim is the claim of this broker with the highest number, of those whose
-// keys follow after; nil where there is none.
+// lastClaim returns this broker's highest-numbered claim whose key sorts after the given key, or nil if there is none.
 func (o *Ownership) lastClaim(ctx context.Context, after string) (*Claim, error) {
 	key, prefix := "", o.claimPrefix()
 	for info, err := range o.cfg.Store.List(ctx, prefix, after) {

@@ -58,9 +58,8 @@ func DecodeOwner(key string, b []byte) (Owner, error) {
 type OwnershipConfig struct {
 	Store     objstore.Store
 	ClusterID string
-	// Expected is the location id of the segments that the catalog holds, ""
-	// where it holds none. A store without an owner object is then the emptied
-	// one, and is claimed under that id again. Nil: none are expected.
+	// Expected returns the location id of the catalog's segments, or "" if there are none. If there are some, a store without an
+	// owner object is assumed to have been emptied, and is claimed again under that id. Expected may be nil.
 	Expected func() string
 	// LastWriter returns the cluster id and generation of a location's latest snapshot,
 	// or the zero Owner if it has none. Nil: snapshots are not read.

@@ -34,9 +34,8 @@ func (e *renewalError) remedy() string {
 	return "mend the cause, and deletions resume by themselves"
 }
 
-// RenewalFailure returns the cause and a way out once renewals have failed for a whole
-// lease, and nil from the next one that succeeds. A copy (ErrDiskCopy) and the wait
-// for an earlier process are no failures. It does not ask the store.
+// RenewalFailure returns an error with a remedy once renewals have failed for a whole lease duration, and nil after a renewal
+// succeeds. ErrDiskCopy and waiting for an earlier process do not count as failures. It sends no request.
 func (o *Ownership) RenewalFailure() error {
 	l := o.lease
 	l.mu.Lock()

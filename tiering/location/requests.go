@@ -55,8 +55,8 @@ func (g *Gate) wantsBucket(t request.NewTopic) bool {
 
 func isBucket(value string) bool { return strings.TrimSpace(value) == config.WritePathBucket }
 
-// whyNoTier returns "" if topics may become tiered. Only a request that wants the
-// tier waits for a comparison.
+// whyNoTier returns why topics cannot become tiered, or "" if they can. It waits for the comparison of the
+// brokers' stores only if wanted is set.
 func (g *Gate) whyNoTier(ctx context.Context, wanted bool) string {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

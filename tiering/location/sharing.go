@@ -59,8 +59,8 @@ func tieredClusterError(err error) error {
 	return fmt.Errorf("the cluster has tiered topics, but %w", err)
 }
 
-// CheckJoin decides whether a new broker may join (S1). ErrSharingUnproved means not
-// yet. A bucket that is down keeps no broker out.
+// CheckJoin returns nil if a new broker's object store allows it to join the cluster (S1). After
+// ErrSharingUnproved the broker should retry. An unreachable bucket does not prevent a join.
 func (c *Checker) CheckJoin(ctx context.Context, joiner peer.Endpoint) error {
 	if !c.cfg.InUse() {
 		return nil

@@ -86,8 +86,8 @@ func (o *Ownership) inferOwners(ctx context.Context) (owners []Owner, _ error) {
 	return owners, nil
 }
 
-// formerOwners returns what a lost owner object may have said: this cluster alone, or
-// the other clusters with data in the store, or nothing for a store without data.
+// formerOwners infers who owned a store whose owner object is lost. It returns only this cluster, or else
+// the other clusters that have data in the store, or nothing if the store has no data.
 func (o *Ownership) formerOwners(ctx context.Context) ([]Owner, error) {
 	o.mu.Lock()
 	before := o.owner

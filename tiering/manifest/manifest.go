@@ -49,7 +49,7 @@ type Manifest struct {
 	// LiveStart is where the live segments start: listed ones that end at or
 	// below it are not live any more.
 	LiveStart cluster.Offset
-	// Generation and Floor are the catalog's, from the same moment as the segments.
+	// Generation and Floor are copied from the catalog.Summary that was read together with the segments.
 	Generation int64
 	Floor      cluster.Offset
 	Configs    map[string]string
@@ -97,8 +97,8 @@ func FromCatalog(s catalog.Segment) Segment {
 	}
 }
 
-// Compacted reports whether the partition has had a swap or an import. Only then
-// does the manifest have format version 2.
+// Compacted reports whether any of the partition's objects were ever replaced, or imported from a compacted
+// log. Only such manifests use format version 2.
 func (m *Manifest) Compacted() bool { return m.Generation > 0 }
 
 // AheadOf reports whether a compacted manifest knows more than the catalog. The catalog

@@ -17,7 +17,7 @@ import (
 // ErrSuperseded: a manifest of a later leader epoch, or the same version, exists.
 var ErrSuperseded = errors.New("a later manifest exists")
 
-// DefaultRunSegments is how many segments go into a run.
+// DefaultRunSegments is the default number of segments in a run, a part of a manifest's list stored as its own object.
 const DefaultRunSegments = 1024
 
 // manifestBytesMax bounds the size of a manifest or a run.
@@ -39,9 +39,8 @@ func (w Writer) runSegments() int {
 	return DefaultRunSegments
 }
 
-// Write makes m durable as the manifest of its version, with the live segments
-// that segments yields from an offset on, in order. previous, which may be nil,
-// is the manifest whose runs may be used again. It returns m completed.
+// Write stores m as a manifest object and returns it with its segment list filled in. segments must yield the live segments in
+// order, starting at the given offset. If previous is not nil, its run objects are reused where possible.
 func (w Writer) Write(ctx context.Context, previous *Manifest, m Manifest, segments func(from cluster.Offset) iter.Seq2[Segment, error]) (*Manifest, error) {
 	m.Location = w.Layout.Location
 	m.Runs, m.Segments = nil, nil

@@ -7,16 +7,15 @@ import (
 )
 
 const (
-	// uploadConcurrencyMin is how many uploads of one verb may run at once on any link.
+	// uploadConcurrencyMin is the lowest concurrency limit for each kind of upload request, however slow the network is.
 	uploadConcurrencyMin = 8
 	// An upload at fastUploadFactor times GuardConfig.MinBytesPerSecond shows that the
 	// link can take more parallel uploads.
 	fastUploadFactor = 8
 )
 
-// adaptiveLimit fits the number of parallel uploads to the link. A distant store needs
-// many streams, but on a slow link they would all miss their deadlines. It lowers a
-// verb's concurrency by occupying some of the verb's slots.
+// adaptiveLimit adapts the number of parallel uploads to the network. A distant store needs many streams, but on a slow link
+// they would all miss their deadlines. It lowers the concurrency by holding some slots of the uploads' semaphore.
 type adaptiveLimit struct {
 	slots chan struct{}
 

@@ -8,8 +8,8 @@ import (
 // GuardConfig holds the limits on calls to a store. Zero fields take the value of
 // DefaultGuard.
 type GuardConfig struct {
-	// RequestTimeout is the deadline of an attempt that moves no body, and
-	// the longest time in which none of a body's bytes moves.
+	// RequestTimeout is the deadline of a request without a body. For one with a body, it is the longest time without
+	// progress.
 	RequestTimeout time.Duration
 	// MinBytesPerSecond adds Bytes/MinBytesPerSecond to the deadline of an
 	// attempt that moves a body.

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// hedgeCheckInterval is how often an unanswered GET asks hedgeRule whether to send a
-// duplicate. It keeps asking, because other GETs may bring the missing samples or credit.
+// hedgeCheckInterval is how often an unanswered GET checks whether to send a duplicate. The check repeats because other GETs
+// may meanwhile supply the latency samples or the budget that hedgeRule requires.
 const hedgeCheckInterval = 25 * time.Millisecond
 
 // hedger is a hedgeRule with a lock, shared by all GETs of a Guard.
@@ -65,7 +65,7 @@ func (r *guardReader) get(ctx context.Context, first *attempt, bytes int64) getR
 		case <-check.C:
 		}
 		if ctx.Err() == nil && len(answers) == 0 && g.hedger.tryHedge(time.Since(first.start)) {
-			// The hedged GET takes no slot: it must not queue behind the read-ahead.
+			// The duplicate GET bypasses the concurrency limit, so that it does not queue behind prefetches.
 			ctx, second := g.beginAttemptWithoutSlot(r.ctx, VerbGet, r.key, bytes)
 			go send(ctx, second)
 			won := firstResponse(first, second, answers)

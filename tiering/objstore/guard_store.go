@@ -45,9 +45,9 @@ func NewGuard(inner Store, cfg GuardConfig) *Guard {
 	return g
 }
 
-// WithSeparateLimits returns a second guard of s's driver, for callers that give up within
-// seconds. Its requests have their own limits, are tried twice, and do not count for s's Hanging.
-// It shares s's metrics, and is closed with s. A store without a guard is returned as it is.
+// WithSeparateLimits returns a second Guard around s's driver, for callers that give up within seconds. It has its own
+// concurrency limits, tries each request twice, and does not affect s.Hanging. It shares s's metrics and is closed with s. If
+// s is not a Guard, it is returned unchanged.
 func WithSeparateLimits(s Store) Store {
 	g, guarded := s.(*Guard)
 	if !guarded {
@@ -219,7 +219,7 @@ func (g *Guard) waitBeforeRetry(ctx context.Context, verb Verb, key string, i in
 	return nil
 }
 
-// backoff is the wait after the i-th failure: doubling, half of it at random.
+// backoff returns the wait after the i-th failure. It grows exponentially, and up to half of it is random jitter.
 func (g *Guard) backoff(i int) time.Duration {
 	d := backoff.Pause(i-1, g.cfg.BackoffMin, g.cfg.BackoffMax)
 	return d/2 + time.Duration(g.cfg.Rand()*float64(d/2))
@@ -287,8 +287,7 @@ func (g *Guard) Delete(ctx context.Context, keys ...string) error {
 // listPageSize is how many objects are fetched in one attempt.
 const listPageSize = 1000
 
-// List implements Store: a page per attempt, and no slot is held while the
-// caller's code runs.
+// List implements Store. Each page is retried separately, and no concurrency slot is held while the caller's code runs.
 func (g *Guard) List(ctx context.Context, prefix, after string) iter.Seq2[Info, error] {
 	return func(yield func(Info, error) bool) {
 		page := make([]Info, 0, 64)

@@ -7,8 +7,8 @@ import (
 )
 
 const (
-	// A GET is late after hedgeLatencyFactor times the median of the last latencySamples
-	// answers. hedgeDelayMin keeps a near store's jitter from counting.
+	// A GET is duplicated once it has taken hedgeLatencyFactor times the median of the last latencySamples latencies, but not
+	// before hedgeDelayMin, so that the jitter of a fast store does not trigger it.
 	hedgeLatencyFactor = 4
 	hedgeDelayMin      = 100 * time.Millisecond
 	latencySamples     = 64
@@ -24,12 +24,12 @@ type hedgeRule struct {
 	latencies [latencySamples]time.Duration // ring buffer of the latest GET latencies
 	answers   int
 	credit    int // GETs not yet spent on a hedge; may be negative after the first hedge
-	// freeHedgeUsed is set after the first hedge, or once the store has throttled. The first
-	// hedge needs no credit, because a reader that waits for an early GET sends no more.
+	// freeHedgeUsed is set after the first duplicate GET, or once the store has throttled. The first duplicate needs no
+	// credit, because a reader that is stuck on one of its first GETs would never earn any.
 	freeHedgeUsed bool
 }
 
-// recordSent earns credit for a GET that is not itself a hedge.
+// recordSent counts an original GET, which adds to the budget for duplicate GETs.
 func (r *hedgeRule) recordSent() {
 	r.credit = min(r.credit+1, hedgeBurstMax*getsPerHedge)
 }

@@ -156,7 +156,7 @@ func (p *multipartUpload) complete(ctx context.Context, parts []Part, o PutOptio
 	if err == nil {
 		return nil
 	}
-	// Even a refusal may answer a proxy's repeat of a request that succeeded.
+	// Check for the object even after a refusal: a proxy may have repeated a request that had already succeeded.
 	same, lookErr := SameObject(ctx, p.store, u.Key, u.Bytes, o.CRC32C)
 	switch {
 	case same && unknown:
@@ -235,10 +235,9 @@ func (p *multipartUpload) sendParts(ctx context.Context, body Body) ([]Part, uin
 
 func newPartBody(body Body, off, n int64) Body { return NewReaderBody(body, off, n) }
 
-// AbortUploads aborts the unfinished uploads under prefix whose keys are dead, and
-// returns their number. A key is dead only if its object may be lost: some stores
-// list a completed upload, and delete the object with the abort. Age proves
-// nothing. MinIO finds uploads only where prefix is their whole key.
+// AbortUploads aborts the unfinished multipart uploads under prefix for whose keys dead returns true, and returns their
+// number. dead must accept a key only if its object is safe to lose, however old the upload is: some stores list completed
+// uploads too, and delete the object on abort. MinIO finds uploads only if prefix is their whole key.
 func AbortUploads(ctx context.Context, s Store, prefix string, dead func(key string) bool) (int, error) {
 	up, _ := s.(PartUploader)
 	run := stepRunner(runWithoutRetries)

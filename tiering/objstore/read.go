@@ -98,8 +98,7 @@ func Probe(ctx context.Context, s Store) error {
 	return nil
 }
 
-// ClampRange is how drivers read the range of Get: it returns the number of
-// bytes to read of an object of size bytes, or ErrRange.
+// ClampRange returns how many bytes a Get of the range (off, n) reads from an object of size bytes, or ErrRange.
 func ClampRange(off, n, size int64) (int64, error) {
 	switch {
 	case off < 0 || n == 0:

@@ -13,8 +13,8 @@ const (
 	// headHangTimeout is for a HEAD, which costs a store next to nothing.
 	headHangTimeout = 5 * time.Second
 	hangTimeout     = 10 * time.Second
-	// stallTTL is how long a timed-out request still counts as hanging. It bridges the
-	// time until its retry counts as hanging.
+	// stallTTL is how long a timed-out request is still reported as hanging, so that the report has no gap before its retry is
+	// detected as hanging too.
 	stallTTL = 2 * hangTimeout
 )
 

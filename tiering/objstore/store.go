@@ -66,8 +66,7 @@ type Info struct {
 	Modified time.Time
 }
 
-// Location names a store for people and for comparison: two equal Locations
-// hold the same objects, stores in memory apart.
+// Location identifies a store, for display and comparison. Equal Locations hold the same objects, except for in-memory stores.
 type Location struct {
 	Scheme   string // s3, file or mem
 	Endpoint string // host and port; empty for AWS itself, file and mem

@@ -9,9 +9,8 @@ import (
 	"time"
 )
 
-// watchdog ends an attempt, by cancelling its context, that makes no progress
-// for the stall time, or lasts longer than its deadline in all. Time while it
-// is paused counts for neither.
+// watchdog cancels a request's context if the request makes no progress for the stall time, or exceeds its overall deadline.
+// Time spent paused counts towards neither limit.
 type watchdog struct {
 	stall  time.Duration
 	cancel context.CancelCauseFunc

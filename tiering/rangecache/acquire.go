@@ -113,8 +113,7 @@ func (c *Cache) newAdjacentEntriesLocked(keys []Key) []*entry {
 	return run
 }
 
-// await waits until a pinned entry is ready. An optional read does not wait for a
-// fill that waits for space (C7).
+// await waits until a pinned entry is downloaded. An optional read gives up if the download is waiting for cache space (C7).
 func (e *entry) await(ctx context.Context, u fillPriority) error {
 	stalled := e.stalled
 	if u == priorityRequired {

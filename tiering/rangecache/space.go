@@ -130,9 +130,8 @@ func protectionExpired(fresh *list.Element) bool {
 // ranges find room too.
 const fullDiskFactor = 4
 
-// evictFor makes room on a disk that is full, or down to its reserve, although
-// the cache is within its limit. False: there is nothing to evict, and the range
-// is served without the cache.
+// evictFor evicts ranges when the disk is full or down to its reserve, even though the cache is within its
+// limit. It returns false if nothing can be evicted; the range is then served without the cache.
 func (c *Cache) evictFor(e *entry) bool {
 	c.mu.Lock()
 	victims := c.takeVictimsLocked(fullDiskFactor*chargeBytes(e.key.Bytes), priorityRequired)

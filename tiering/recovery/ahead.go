@@ -51,10 +51,9 @@ func (r *Recovery) activeSegments() []activeSegment {
 	return all[:min(len(all), probesMax)]
 }
 
-// storeIsAhead reports whether logs and metadata are both older than the store. Only
-// sealed segments are uploaded, so an object for an active segment shows that. So does
-// the manifest of a later swap. A store that fails or is slow counts as not ahead: an
-// ordinary start must go on.
+// storeIsAhead reports whether the object store is newer than both the logs and the metadata. The evidence is an object for a
+// segment that is still active locally (only sealed ones are uploaded), or a manifest from a later compaction. It returns false
+// if the store fails or is slow, so that a normal startup is not blocked.
 func (r *Recovery) storeIsAhead(ctx context.Context, store objstore.Store) bool {
 	active, compacted := r.activeSegments(), r.compactedPartitions()
 	if len(active)+len(compacted) == 0 {

@@ -29,7 +29,7 @@ func (r *Recovery) submit(ctx context.Context, req request.Request) error {
 	return err
 }
 
-// apply carries the plan out and returns the number of restored segments.
+// apply submits the planned metadata repairs, and returns the number of restored segments.
 func (r *Recovery) apply(ctx context.Context, p *repairPlan) (segments int, err error) {
 	if err := r.restoreTopics(ctx, p); err != nil {
 		return 0, err

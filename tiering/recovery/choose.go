@@ -14,7 +14,7 @@ import (
 	"strandline/tiering/manifest"
 )
 
-// foundTopic is what the metadata, the snapshots and the manifests say of one topic id.
+// foundTopic combines the information about one topic id from the metadata, the backup snapshots and the manifests.
 type foundTopic struct {
 	request.RecoveredTopic
 	existing *image.Topic // the topic in this cluster, or nil
@@ -90,8 +90,8 @@ func (p *planner) findTopics() []*foundTopic {
 	})
 }
 
-// precedence ranks topics with one name. Within a rank the latest wins, deleted or not:
-// a cluster may be lost before a deletion reaches the topic's manifests.
+// precedence ranks topics that share a name. Within a rank the newest topic wins even if it was deleted,
+// because a cluster may be lost before it records an older topic's deletion in the manifests.
 func (p *planner) precedence(t *foundTopic) int {
 	switch {
 	case t.existing != nil:

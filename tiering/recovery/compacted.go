@@ -45,7 +45,7 @@ func tierCompacted(t *image.Topic) bool {
 	return t.Tiered && strings.Contains(t.Configs["cleanup.policy"], "compact")
 }
 
-// probeManifest returns errStoreAhead if the manifest is ahead of the catalog, and else nil.
+// probeManifest returns errStoreAhead if a partition's manifest is newer than the catalog, and nil otherwise.
 func (r *Recovery) probeManifest(ctx context.Context, w manifest.Writer, tp cluster.TopicPartition) error {
 	sum, _ := r.cfg.Metadata.Catalog().Summary(tp)
 	if m, _ := w.Latest(ctx, tp); m != nil && m.AheadOf(sum) {

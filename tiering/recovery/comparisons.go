@@ -58,8 +58,8 @@ func (v storeComparisons) whyWithheld(tp cluster.TopicPartition) error {
 	return nil
 }
 
-// due reports whether a partition needs a comparison now. `tier recover` raises the
-// leader epoch of what it repairs. A partition that has matched once stays so.
+// due reports whether a partition should be compared with the store now. A new leader epoch triggers a
+// comparison, since `tier recover` raises it. A partition that has matched once is not compared again.
 func (v storeComparisons) due(tp cluster.TopicPartition, epoch cluster.LeaderEpoch, now time.Time) bool {
 	switch c, compared := v[tp]; {
 	case !compared:

@@ -94,7 +94,7 @@ func (r *Recovery) suspendDeletion(p *repairPlan) {
 	}
 }
 
-// checkpointIsLost reports whether the logs have seen metadata that no checkpoint describes.
+// checkpointIsLost reports whether the log directories refer to metadata that is newer than any checkpoint file.
 func (r *Recovery) checkpointIsLost() bool {
 	return r.behind && !r.logsPredateRepair && (!r.checkpointIsNewer() || seenIndex(r.saved, r.survey) > r.saved.Index)
 }

@@ -101,8 +101,8 @@ func (p *planner) refusalError() error {
 	return errLosses
 }
 
-// takeOver makes the store this cluster's (V8). It plans while it waits for the old claims,
-// so that a recovery which would be refused leaves the store as it is.
+// takeOver makes this cluster the owner of the store (V8). It plans the recovery while it waits for the old
+// cluster's claims to expire, and leaves the store unchanged if that plan would be refused.
 func (s *Service) takeOver(ctx context.Context, j *job, owner location.Owner) (preview *Plan, _ error) {
 	var silent location.Claims
 	both, bothCtx := errgroup.WithContext(ctx)
@@ -226,7 +226,7 @@ func (s *Service) restoreTopics(ctx context.Context, j *job, p *planner) error {
 	}
 	s.hook("restored")
 	if p.plan.Groups > 0 {
-		// Once new records exist, another recovery could not clamp the old offsets to the same ends.
+		// Back up the restored group offsets now: after new writes, another recovery could not clamp them to the same log ends.
 		if err := retry(ctx, anyError, func(ctx context.Context) error {
 			j.advance(0, 0)
 			return s.cfg.SaveRecovered(ctx)
@@ -240,7 +240,7 @@ func (s *Service) restoreTopics(ctx context.Context, j *job, p *planner) error {
 	return s.cfg.CatchUp(ctx)
 }
 
-// restoreQueues raises the format level for share groups, and gives them their queues.
+// restoreQueues raises the format level that share groups need, and restores their per-partition state.
 func (s *Service) restoreQueues(ctx context.Context, j *job, groups map[string][]group.StoredQueue) error {
 	if len(groups) == 0 {
 		return nil
@@ -294,8 +294,8 @@ func (s *Service) restorePartition(ctx context.Context, j *job, p *planner, t *f
 	})
 }
 
-// correctManifests removes the final manifests of a topic that is back, and supersedes a
-// manifest that promises lost records. A leader would take that one for a store that is ahead.
+// correctManifests deletes the manifests that mark a restored topic as deleted, and supersedes a manifest that lists lost
+// records. From such a manifest a leader would conclude that the store is newer than the metadata.
 func (s *Service) correctManifests(ctx context.Context, w manifest.Writer, t *foundTopic, part *scannedPartition, epoch cluster.LeaderEpoch) error {
 	if err := removeFinalManifests(ctx, w, part.tp); err != nil || len(part.lost) == 0 {
 		return err

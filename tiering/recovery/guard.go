@@ -55,8 +55,8 @@ type GuardConfig struct {
 	Logger   *slog.Logger
 }
 
-// Guard keeps a cluster's broker from changing partitions whose store is ahead (V10).
-// Unless the metadata may be out of date, it withholds nothing and sends no request.
+// Guard stops a broker from changing partitions for which the object store is newer than the metadata
+// (V10). Unless the metadata may be out of date, it blocks nothing and sends no request.
 type Guard struct {
 	cfg    GuardConfig
 	cancel context.CancelFunc
@@ -155,8 +155,8 @@ func (g *Guard) Withheld(tp cluster.TopicPartition) error {
 	return g.comparisons.whyWithheld(tp)
 }
 
-// Problem sums up what is withheld, or returns nil. It leaves out the topics that a recovery
-// is restoring: they are compared only after that recovery has written its backup.
+// Problem returns an error that summarizes the blocked partitions, or nil. It ignores topics under
+// recovery, which are compared with the store only after the recovery has written its backup.
 func (g *Guard) Problem() error {
 	if !g.active.Load() {
 		return nil
@@ -199,9 +199,8 @@ type guardedPartition struct {
 	epoch cluster.LeaderEpoch
 }
 
-// guardedPartitions lists the tiered partitions of the whole cluster, because any may
-// come to this broker. Those that it leads are first. Each topic has one more than in
-// the metadata: objects there show that the topic has grown since the backup.
+// guardedPartitions lists all tiered partitions of the cluster, since any may move to this broker, starting with those it leads.
+// It adds one extra partition per topic: objects for that partition show that the topic has grown since the backup.
 func (g *Guard) guardedPartitions(img *image.Image) []guardedPartition {
 	var led, others []guardedPartition
 	for t := range img.Topics() {

@@ -8,8 +8,8 @@ import (
 	"strandline/internal/finding"
 )
 
-// Hiding returns the progress as a caller may see it. The losses and obstacles of hidden
-// topics stay, without detail, since these decide whether the plan can be carried out.
+// Hiding returns a copy of the progress without the topics that the caller may not see. Their losses and
+// obstacles remain, without detail, because they decide whether the recovery can run.
 func (p Progress) Hiding(hides finding.Filter) any {
 	if hides == nil {
 		return p

@@ -158,8 +158,8 @@ func formerLayers(now config.Layers, s *backup.Snapshot, t *backup.Topic) (was c
 	}
 }
 
-// differences compares the values that a topic inherits. It makes the old value the topic's
-// own, unless follows gives a reason against that.
+// differences compares a topic's inherited config values in the lost cluster and in this one. Where they
+// differ, the old value becomes a topic override, unless follows returns a reason to use the new default.
 func differences(was, now config.Layers, known func(config.Key) bool, replication int, follows func(key string) string) (diffs []ConfigDifference) {
 	values, old := valuesOf(now), config.EffectiveTopic(was)
 	for _, v := range config.DescribeTopic(was) {

@@ -10,8 +10,9 @@ import (
 	"strandline/tiering/backup"
 )
 
-// planOffsets takes each group's latest offsets and queues, back to the last generation with the
-// topic in its snapshot. It cuts each at its partition's end, because new records reuse those offsets.
+// planOffsets selects the latest committed offsets and share partitions of each group. It searches the
+// backups from newest to oldest, stopping at the first whose snapshot has the topic. Offsets are clamped to
+// the recovered log end, because new records will reuse the higher ones.
 func (p *planner) planOffsets() {
 	byID := map[backup.TopicID]*foundTopic{}
 	for _, t := range p.topics {
@@ -53,8 +54,8 @@ func (p *planner) planOffsets() {
 	}
 }
 
-// takesPositionsFrom reports whether a backup's offsets, or with share its queues, apply to the topic.
-// Only queues outlast a deletion, and only the cluster that deleted the topic had their last state.
+// takesPositionsFrom reports whether to restore the topic's committed offsets (or, if share is set, its share group state) from
+// b. For a deleted topic only share group state is restored, from the cluster that deleted it.
 func (t *foundTopic) takesPositionsFrom(b *backup.Backup, share bool) bool {
 	if t.deletedMs != 0 {
 		return share && b.Snapshot != nil && b.Snapshot.ClusterID == t.clusterID

@@ -18,11 +18,11 @@ import (
 
 // Request is what the operator asks of `tier recover`.
 type Request struct {
-	// Names are the chosen topics. With none, a cluster takes all that it has not yet
-	// recovered of a lost one, and repairs the topics whose store is ahead.
+	// Names lists the topics to recover. If it is empty, everything not yet recovered from the lost cluster is
+	// restored, and topics whose objects are newer than their metadata are repaired.
 	Names               []string
 	Execute, AcceptLoss bool
-	// AbandonUnrecovered gives up what a lost cluster had beside the topics that were chosen, now or earlier.
+	// AbandonUnrecovered gives up all state of the lost cluster except the topics selected in this or an earlier recovery.
 	AbandonUnrecovered bool
 }
 

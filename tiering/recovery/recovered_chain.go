@@ -24,7 +24,7 @@ func (s *storedPartition) missingKeys() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.found)), func(key string) bool { return s.sizes[key] == s.found[key].Object.ObjectBytes })
 }
 
-// manifestEnd returns the offset up to which the manifest promises records.
+// manifestEnd returns the end offset of the records that should exist according to the manifest.
 func (s *storedPartition) manifestEnd() cluster.Offset {
 	if m := s.manifest; m != nil && (s.replacesCatalog || m.Generation >= s.summary.Generation) {
 		return m.RemoteEnd

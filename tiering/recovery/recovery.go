@@ -47,7 +47,7 @@ type Options struct {
 	Rescan bool
 }
 
-// Recovery is the comparison of metadata and logs at one start.
+// Recovery compares a broker's metadata with its logs at startup, and repairs the metadata if it is older.
 type Recovery struct {
 	cfg    Config
 	survey logdir.Inventory
@@ -196,8 +196,8 @@ func firstFew(all []string) string {
 	return fmt.Sprintf("%s and %d more ranges", strings.Join(all[:few], ", "), len(all)-few)
 }
 
-// hasHoles reports whether a tiered log starts past the end of its remote part (I4),
-// or a repair has ended before the remote part reached the floor.
+// hasHoles reports whether there is a gap between a partition's remote segments and its local log (I4), or
+// an interrupted repair restored only some of the compacted objects.
 func (r *Recovery) hasHoles() bool {
 	img := r.cfg.Metadata.Image()
 	for tp, f := range r.survey.Folders {

@@ -28,8 +28,8 @@ type unlistedObjects struct {
 	staying int
 }
 
-// classifyUnlisted finds the unlisted objects that a rewrite has replaced. With thorough, it
-// reads each rewrite whole before it gives up the objects that the rewrite covers.
+// classifyUnlisted finds the unreferenced objects that compaction has replaced. If thorough is set, it
+// verifies each replacement in full before it marks the objects that it covers for deletion.
 func (p *scannedPartition) classifyUnlisted(ctx context.Context, w manifest.Writer, known watch.Catalog, thorough bool, alive func()) error {
 	unnamed := maps.Clone(p.sizes)
 	for _, s := range p.segments {
@@ -99,8 +99,8 @@ func (p *scannedPartition) collectReplaced(ctx context.Context, w manifest.Write
 	return nil
 }
 
-// replaces reports whether a rewrite covers an object and is later. The leader epochs must
-// agree, because an earlier recovery may have left other records under the same offsets.
+// replaces reports whether a compacted object is newer than old and covers its offsets. Their leader epochs
+// must also match, because an earlier recovery may have left different records at the same offsets.
 func replaces(rewrite *segmentobject.Footer, epochs *leaderepoch.List, old *segmentobject.Footer) bool {
 	if epoch, listed := epochs.EpochAt(old.End - 1); listed && epoch != old.LastEpoch {
 		return false

@@ -48,8 +48,8 @@ type Plan struct {
 	// SnapshotMs is when the snapshot was written, and OffsetsMs the latest group offsets; 0: none.
 	SnapshotMs int64 `json:"snapshotMs"`
 	OffsetsMs  int64 `json:"offsetsMs"`
-	// Whole is set if the plan completes the recovery of a lost cluster. LeavesUnrecovered
-	// is set if some state waits for a later run without --topic.
+	// Whole is set if this recovery restores all that remains of a lost cluster. LeavesUnrecovered is set if
+	// some state is left for a later `tier recover` without --topic.
 	Whole             bool        `json:"whole"`
 	LeavesUnrecovered bool        `json:"restWaits"`
 	Topics            []PlanTopic `json:"topics"`
@@ -61,7 +61,7 @@ type Plan struct {
 	LeftOut     OmittedSettings `json:"leftOut"`
 	// Inheritors are topics of this cluster that inherit a restored broker config.
 	Inheritors []InheritingTopic `json:"inheritors,omitempty"`
-	// Lost stops the recovery unless the operator accepts it. Obstacles stop it in any case.
+	// Lost lists data losses, which stop the recovery unless --accept-loss is given. Obstacles always stop it.
 	Lost      []Loss   `json:"lost"`
 	Obstacles []string `json:"obstacles"`
 	Warnings  []string `json:"warnings"`

@@ -8,8 +8,8 @@ import (
 	"strandline/metadata/moves"
 )
 
-// checkReplicaLimits places the new partitions as the controller will. It obstructs
-// the plan if they do not fit within the brokers' limits of replicas.
+// checkReplicaLimits simulates the controller's placement of the recovered partitions, and blocks the
+// recovery if they would exceed the brokers' replica limits.
 func (p *planner) checkReplicaLimits() {
 	open := 0 // a broker that has not started yet has no known limit, and is left out
 	for _, b := range p.img.Brokers() {

@@ -145,8 +145,8 @@ func (p *planner) planShareGroupConfigs(unrecovered savedSettings) {
 	}
 }
 
-// protectExistingTopics drops the broker configs under which a topic of this cluster would
-// keep fewer records. No hold pauses the retention of such a topic.
+// protectExistingTopics removes the saved broker configs that would shorten the retention of an existing
+// topic. Unlike for recovered topics, a recovery does not pause deletion for existing ones.
 func (p *planner) protectExistingTopics(saved map[string]string) {
 	if p.topicLosingRecordsUnder(saved) == "" {
 		return

@@ -15,8 +15,8 @@ import (
 	"strandline/tiering/segmentobject"
 )
 
-// storedPartition is what the store has of one partition beyond its catalog. The repair at a
-// start and `tier recover` both read it in this way, and then call buildChain.
+// storedPartition describes a partition's objects that are in the store but not in the catalog. The repair
+// at startup and `tier recover` both fill it in, and then call buildChain.
 type storedPartition struct {
 	tp      cluster.TopicPartition
 	summary catalog.Summary
@@ -129,8 +129,8 @@ func (s *storedPartition) leaderEpoch(segments []request.RestoredSegment) (highe
 func (s *storedPartition) restoreRequests(c segmentChain, epoch cluster.LeaderEpoch) []request.Request {
 	restore := request.RestoreSegments{Partition: s.tp, Generation: s.summary.Generation, Floor: s.summary.Floor, Replaced: s.replaced}
 	if s.replacesCatalog {
-		// The floor stays within the segments even if some are lost, because no replica
-		// serves its own records below it.
+		// Replicas serve offsets below Floor only from the store, so Floor must not exceed the restored segments,
+		// even if some are lost.
 		restore.Generation, restore.Floor = s.manifest.Generation, min(s.manifest.Floor, c.start)
 		if n := len(c.segments); n > 0 {
 			restore.Floor = min(s.manifest.Floor, c.segments[n-1].End)

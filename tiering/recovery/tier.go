@@ -222,8 +222,8 @@ func (r *Recovery) readManifest(ctx context.Context, w manifest.Writer, part *pa
 	part.manifestKnown = err == nil
 	old := part.summary.Readable()
 	err = cmp.Or(err, part.addManifestSegments(ctx, w, m))
-	// Logs that have seen later metadata are those that the objects were made from.
-	// Otherwise a copy of this broker may have made them, from other records.
+	// If the logs are newer than the metadata, the objects were uploaded from these logs. Otherwise a clone of
+	// this broker may have uploaded them, with different records.
 	if uploaded := max(old.RemoteEnd, old.LogStart); part.replacesCatalog && !r.behind && max(m.Floor, m.LogStart) > uploaded {
 		end, _, err := r.logEnd(part)
 		part.unverified = err != nil || end > uploaded

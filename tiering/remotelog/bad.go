@@ -43,7 +43,7 @@ func (b BadObject) damagePosition() int64 {
 	return -1
 }
 
-// IsPersistent is false where only one read was refused or failed, which may pass by itself.
+// IsPersistent reports whether the problem is lasting, as opposed to a refused or failed read that may succeed on retry.
 func (b BadObject) IsPersistent() bool { return b.verified || !b.withheld }
 
 // Remedy returns the operator's remedy.

@@ -80,8 +80,8 @@ func (l *Log) ApplyVerifyResult(v VerifyResult) {
 	}
 }
 
-// FindingsToRecheck returns the findings that are due for another check. A segment is due only
-// after a good read. Consumers read no other objects, so those are always checked again.
+// FindingsToRecheck returns the bad objects that should be verified again now. A segment object is rechecked only after a
+// successful read. Other objects are never read by consumers, so they are rechecked periodically.
 func (l *Log) FindingsToRecheck() (due []Finding) {
 	l.bad.mu.Lock()
 	defer l.bad.mu.Unlock()
@@ -127,8 +127,8 @@ func (l *Log) liveFindings() (all []BadObject) {
 	return all
 }
 
-// addFinding remembers a finding and reports whether it is new. Known damage outweighs an unconfirmed
-// finding. At the limit, the latest uploads stay, because those may still have a local copy.
+// addFinding records a bad object and reports whether it is new. An unconfirmed report never replaces known damage. When the list
+// is full, the most recently uploaded objects are kept, because they may still have a local copy.
 func (b *badObjects) addFinding(f Finding, seg catalog.Segment, doubtful bool) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -181,9 +181,8 @@ func (l *Log) Importing(tp cluster.TopicPartition) bool {
 	return sum.Importing()
 }
 
-// LogStartOffset implements partition.RemoteLog. The controller's demand for an import
-// creates an entry without knowing where the log starts. Until a leader has said so, the
-// replicas' checkpoints stay valid.
+// LogStartOffset implements partition.RemoteLog. A catalog entry that the controller created to request an
+// import has no log start offset yet. Until a leader reports one, the replicas use their checkpoints.
 func (l *Log) LogStartOffset(tp cluster.TopicPartition) (cluster.Offset, bool) {
 	sum, ok := l.cfg.Catalog.Summary(tp)
 	begun := sum.Importing() && sum.ImportEnd != catalog.ImportEndUnknown
@@ -228,10 +227,9 @@ func remoteError(ctx context.Context, err error) error {
 	return fmt.Errorf("%w: %w", partition.ErrRemote, err)
 }
 
-// withSegment runs f on the segment that find returns. Where its object is not found,
-// the catalog catches up and is asked again, as the segment may have been replaced or
-// expired meanwhile, and so is the store (R5). ok is false where find found none. An
-// object that turns out bad is remembered.
+// withSegment calls f with the segment that find returns; ok is false if there is none. If the object is
+// missing, the segment may just have been replaced or expired, so withSegment brings the catalog up to date
+// and tries again (R5). It records objects that turn out to be bad.
 func (l *Log) withSegment(ctx context.Context, tp cluster.TopicPartition, find func() (catalog.Segment, bool, error), f func(catalog.Segment) error) (ok bool, err error) {
 	seg, ok, err := find()
 	if err != nil || !ok {

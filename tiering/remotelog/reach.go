@@ -63,9 +63,8 @@ func (l *Log) ReachableEnd(tp cluster.TopicPartition, from cluster.Offset) clust
 	return end
 }
 
-// Recheck looks up the objects of [from, to) again, because they may have been found days ago.
-// A missing one becomes a bad object. While the store fails, the earlier lookups count, so
-// that an outage does not hold up retention.
+// Recheck verifies again that the objects of [from, to) exist, since the last check may be days old. It records missing ones as
+// bad. While the store is failing, the earlier results stand, so that an outage does not block retention.
 func (l *Log) Recheck(ctx context.Context, tp cluster.TopicPartition, from, to cluster.Offset) {
 	for to = min(to, l.ReachableEnd(tp, from)); from < to && time.Now().UnixNano() >= l.reach.recheckAfter.Load(); {
 		bounded, cancel := context.WithTimeout(ctx, lookupTimeout)
@@ -107,8 +106,8 @@ func (l *Log) foundEnd(tp cluster.TopicPartition, from cluster.Offset) cluster.O
 	return r.end
 }
 
-// lookUpReplacements looks for new objects right after a swap. Otherwise a trim could
-// meet another unseen replacement each time, and never proceed.
+// lookUpReplacements checks that new objects exist in the store as soon as they replace others. Otherwise
+// local retention could find another unchecked object on every attempt, and never delete anything.
 func (l *Log) lookUpReplacements(tp cluster.TopicPartition) {
 	sum, _ := l.summary(tp)
 	l.reach.mu.Lock()

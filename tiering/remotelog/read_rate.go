@@ -18,8 +18,8 @@ const (
 )
 
 const (
-	// windowSeconds bounds a window by the reader's rate. So a slow reader keeps a small
-	// one, and a reader that stops early leaves little behind.
+	// windowSeconds limits read-ahead to what the reader consumes in this many seconds. That keeps it small for
+	// slow readers, and wastes little if a reader stops early.
 	windowSeconds = 4
 	// A reader counts as idle after idleTimeoutFactor times its usual pause, within these bounds.
 	idleTimeoutFactor              = 3

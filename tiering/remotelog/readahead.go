@@ -34,8 +34,8 @@ type readAheadPlan struct {
 	asked   int64
 }
 
-// moveTo drops the objects before seg, of which the reader has seen everything up to a
-// position. A plan without seg starts anew: its objects were replaced.
+// moveTo advances the read-ahead to position seen in seg, and drops the earlier objects. If seg is not in
+// the list, the listed objects were replaced, and the list restarts at seg.
 func (p *readAheadPlan) moveTo(seg catalog.Segment, seen int64) {
 	if i := p.indexOf(seg); i >= 0 {
 		p.objects = p.objects[i:]
@@ -47,7 +47,7 @@ func (p *readAheadPlan) moveTo(seg catalog.Segment, seen int64) {
 	}
 }
 
-// bytesFrom is the size of the plan from a position in its first object on.
+// bytesFrom returns how many bytes have been prefetched beyond a position in the first object.
 func (p *readAheadPlan) bytesFrom(position int64) int64 {
 	n := p.asked - position
 	for i := range len(p.objects) - 1 {
@@ -145,8 +145,8 @@ func (l *Log) extendReadAhead(rd *reader, read partition.RemoteRead, held, windo
 	return true
 }
 
-// neededBytes is how much of an object a reader will take from the tier. Where the local
-// log starts inside the object, only the index can tell; the first GET brings it in.
+// neededBytes returns how many bytes of an object the reader needs before it reaches the local log. If the
+// local log starts inside the object, the answer requires the object's index, which the first GET loads.
 func (l *Log) neededBytes(seg catalog.Segment, read partition.RemoteRead, get int64) int64 {
 	size := seg.Object.SegmentBytes
 	if skipsEmptiedObject(seg, read) {

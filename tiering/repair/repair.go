@@ -88,7 +88,7 @@ type task struct {
 	timeout upload.AdaptiveTimeout
 }
 
-// Open returns once this broker knows of the bad objects (M3).
+// Open returns a Repairer after loading the known bad objects from disk and from the other brokers (M3).
 func Open(cfg Config) *Repairer {
 	r := &Repairer{cfg: cfg}
 	r.ctx, r.cancel = context.WithCancel(context.Background())

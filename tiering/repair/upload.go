@@ -109,8 +109,8 @@ func (r *Repairer) buildObject(p *partition.Partition, old catalog.Segment, in *
 	return object, span, nil
 }
 
-// uploadAndSwap announces the object, uploads it and swaps it in. A follower does so
-// under its leader's epoch.
+// uploadAndSwap registers and uploads the new object, then replaces the old one in the catalog. A follower
+// uses its leader's epoch.
 func (r *Repairer) uploadAndSwap(p *partition.Partition, old catalog.Segment, object *segmentobject.Object, t *task) error {
 	tp, in, allowed := p.TopicPartition(), &t.intent, t.timeout.Scale(r.cfg.UploadDeadline)
 	span, epoch := in.span, in.span.LeaderEpoch

@@ -82,8 +82,8 @@ func Build(ctx context.Context, src Source) (*Object, error) {
 	return assemble(src, sc, chunks, keys.finish()), nil
 }
 
-// inheritEpochs restores the epochs of batches that compaction has removed. A raised
-// first epoch would show consumers a truncation that never happened.
+// inheritEpochs restores the leader epochs of batches that compaction has removed. Otherwise the object
+// would start at a higher epoch, and consumers would wrongly detect log truncation.
 func (s *Source) inheritEpochs(st *scanStats) {
 	switch {
 	case s.Rewritten:

@@ -10,10 +10,10 @@ import (
 	"strandline/tiering/manifest"
 )
 
-// ErrCatalogBehind means that a compacted partition's manifest knows more than the catalog (W11).
+// ErrCatalogBehind means that a compacted partition's manifest in the store is newer than the catalog (W11).
 var ErrCatalogBehind = errors.New("the metadata is older than the store")
 
-// checkCatalogNotBehind refuses a catalog that is behind the latest manifest, which may be nil.
+// checkCatalogNotBehind returns an error if the latest manifest, which may be nil, is newer than the catalog.
 func checkCatalogNotBehind(latest *manifest.Manifest, sum catalog.Summary) error {
 	if latest == nil || !latest.AheadOf(sum) {
 		return nil
@@ -23,9 +23,9 @@ func checkCatalogNotBehind(latest *manifest.Manifest, sum catalog.Summary) error
 		ErrCatalogBehind, latest.Generation, latest.RemoteEnd, sum.Generation, sum.RemoteEnd)
 }
 
-// CheckCatalog returns nil if the leader of this epoch may swap objects of a partition.
-// Swaps in restored metadata would reach the manifest's generation and hide that the
-// metadata is older. It asks the store only until the epoch has written a manifest.
+// CheckCatalog returns nil if the leader of this epoch may replace objects of a partition. It refuses if the catalog is older
+// than the manifest: replacements would raise the catalog's generation counter and hide that the metadata is outdated. Once this
+// epoch has written a manifest, it sends no request to the store.
 func (s *Sweeper) CheckCatalog(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch) error {
 	if _, written := s.latestCoverage(tp, epoch); written {
 		return nil

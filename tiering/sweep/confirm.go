@@ -27,7 +27,7 @@ func isLeadershipLost(err error) bool {
 	return errors.Is(err, errLeadershipLost) || errors.Is(err, request.ErrFencedLeaderEpoch)
 }
 
-// confirmWithCluster brings image and catalog up to date with the controller (W9).
+// confirmWithCluster brings this broker's metadata and segment catalog up to date with the controller (W9).
 func (s *Sweeper) confirmWithCluster(ctx context.Context) error {
 	if !s.cfg.Clustered() {
 		return nil
@@ -40,8 +40,8 @@ func (s *Sweeper) confirmWithCluster(ctx context.Context) error {
 	return nil
 }
 
-// isCurrentEpoch reports whether the image has the partition at this leader epoch. A
-// replica learns of a change later than the image does.
+// isCurrentEpoch reports whether the cluster metadata has the partition at this leader epoch. The metadata
+// shows a change of leader before the local replica does.
 func (s *Sweeper) isCurrentEpoch(tp cluster.TopicPartition, epoch cluster.LeaderEpoch) bool {
 	if !s.cfg.Clustered() {
 		return true
@@ -50,7 +50,7 @@ func (s *Sweeper) isCurrentEpoch(tp cluster.TopicPartition, epoch cluster.Leader
 	return ok && int(tp.Partition) < len(t.Partitions) && t.Partitions[tp.Partition].LeaderEpoch == epoch
 }
 
-// confirmLeader fails unless the epoch was still the partition's when the call began.
+// confirmLeader returns nil only if epoch was still the partition's leader epoch when the call began.
 func (s *Sweeper) confirmLeader(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch) error {
 	if err := s.confirmWithCluster(ctx); err != nil {
 		return err
@@ -61,9 +61,8 @@ func (s *Sweeper) confirmLeader(ctx context.Context, tp cluster.TopicPartition, 
 	return nil
 }
 
-// confirmDead returns the segments that can never be live again. An upload that looks
-// overdue may be published already, or a moment later by a controller with another
-// clock. It is therefore abandoned in the catalog first.
+// confirmDead returns the segments that are safe to delete because they can never become live. It first marks overdue uploads as
+// abandoned in the catalog, since a controller with a different clock may have published them, or still could.
 func (s *Sweeper) confirmDead(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch, due []catalog.Segment) (dead []catalog.Segment, _ error) {
 	if len(due) == 0 {
 		return nil, nil
@@ -95,7 +94,7 @@ func (s *Sweeper) confirmDead(ctx context.Context, tp cluster.TopicPartition, ep
 	return dead, nil
 }
 
-// awaitsSweep reports whether the catalog has the tombstone of a deleted topic.
+// awaitsSweep reports whether the catalog lists the topic as deleted and not yet removed from the store.
 func (s *Sweeper) awaitsSweep(id cluster.TopicID) bool {
 	return slices.ContainsFunc(s.cfg.Catalog.DeletedTopics(), func(d catalog.DeletedTopic) bool { return d.Topic == id })
 }

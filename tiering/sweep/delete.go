@@ -164,8 +164,8 @@ func (s *Sweeper) deleteKeys(ctx context.Context, keys []string) (deleted []stri
 	return deleted, failure
 }
 
-// deleteTopic continues the removal of a deleted topic: final manifests, then objects,
-// then whatever else lies under its prefixes, then its tombstone.
+// deleteTopic advances the removal of a deleted topic. It writes manifests that mark the deletion, deletes the segment objects,
+// deletes everything else under the topic's prefixes, and finally removes the topic from the catalog.
 func (s *Sweeper) deleteTopic(ctx context.Context, topic catalog.DeletedTopic) error {
 	layout, err := s.cfg.Ownership.Check(ctx)
 	if err != nil {
@@ -225,9 +225,8 @@ func (s *Sweeper) deleteTopic(ctx context.Context, topic catalog.DeletedTopic) e
 	return nil
 }
 
-// mayEmptyPrefixes tells whether the prefixes of a deleted topic may be emptied
-// although announced uploads may still arrive: once, a grace time after the final
-// manifests.
+// mayEmptyPrefixes reports whether to delete everything under a deleted topic's prefixes while uploads may
+// still arrive. That is allowed once, one grace period after the manifests recorded the deletion.
 func (s *Sweeper) mayEmptyPrefixes(topic catalog.DeletedTopic) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

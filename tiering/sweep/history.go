@@ -27,7 +27,8 @@ type datedManifest struct {
 	unread           bool
 }
 
-// manifestCoverage is the start offset and generation that a manifest reflects. The zero value omits no segment.
+// manifestCoverage holds a manifest's start offset and compaction generation, which together tell which
+// expired or replaced segments it no longer lists. The zero value omits no segment.
 type manifestCoverage struct {
 	start      cluster.Offset // every segment in the manifest ends above this offset
 	generation int64
@@ -54,8 +55,8 @@ type droppedRun struct {
 // modTimePrecision is the coarsest unit of a store's modification times.
 const modTimePrecision = time.Second
 
-// listedHistory dates listed manifests. storeNow is a time that the store's clock
-// had reached by now. If it is zero, all count as new.
+// listedHistory builds a manifestHistory from a listing, and computes each manifest's age. storeNow is a
+// lower bound of the store's current time. If it is zero, all manifests count as new.
 func listedHistory(list []manifest.ListedManifest, storeNow, now time.Time) *manifestHistory {
 	h := &manifestHistory{}
 	for _, m := range list {

@@ -49,8 +49,8 @@ func (s *Sweeper) deleteAbandonedImports(ctx context.Context, tp cluster.TopicPa
 	return s.deleteObjects(ctx, tp, epoch, left)
 }
 
-// leftByImport reports whether a segment may be from an import that was given up, and was
-// dead by a time.
+// leftByImport reports whether a segment may come from an abandoned import of a compacted log, and had
+// stopped being live by the given time.
 func leftByImport(seg catalog.Segment, by time.Time) bool {
 	if seg.State == catalog.Started {
 		return seg.DeadlineMs <= by.UnixMilli()

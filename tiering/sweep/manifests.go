@@ -71,8 +71,8 @@ func (s *Sweeper) writeManifests(ctx context.Context) {
 	})
 }
 
-// ManifestCovers reports whether this leader epoch has written a manifest that reaches a log start, an
-// end and a generation. If not, the next one is written at once; the error is that of the last attempt.
+// ManifestCovers reports whether a manifest written in this leader epoch has at least the given log start offset, end offset and
+// compaction generation. If not, it triggers a new manifest, and returns the error of the last attempt.
 func (s *Sweeper) ManifestCovers(tp cluster.TopicPartition, epoch cluster.LeaderEpoch, start, end cluster.Offset, generation int64) (bool, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -88,8 +88,8 @@ func (s *Sweeper) ManifestCovers(tp cluster.TopicPartition, epoch cluster.Leader
 // WriteManifestsNow starts writing the outdated manifests without waiting for the interval.
 func (s *Sweeper) WriteManifestsNow() { chans.Signal(s.writeNow) }
 
-// refreshManifest writes one manifest and reports whether the round should go on.
-// A denied or archived object, or an old catalog, may concern this partition alone.
+// refreshManifest writes one partition's manifest, and reports whether to continue with the other partitions. It continues after
+// errors that may affect only this one: a denied or archived object, or an outdated catalog.
 func (s *Sweeper) refreshManifest(ctx context.Context, r Replica, epoch cluster.LeaderEpoch) bool {
 	tp := r.TopicPartition()
 	s.mu.Lock()
@@ -209,9 +209,9 @@ func (p *manifestState) matches(m manifest.Manifest, sum catalog.Summary) bool {
 		p.summary.LiveCount == sum.LiveCount && p.summary.LiveBytes == sum.LiveBytes && p.summary.Location == sum.Location
 }
 
-// loadManifestsAsLeader adopts the manifests for a leader epoch. A manifest of a later
-// epoch is a successor's, unless the controller confirms this epoch after the listing.
-// In that case it dates from before a restore of the metadata, and is continued.
+// loadManifestsAsLeader loads a partition's manifests for a leader epoch. A manifest with a higher epoch
+// normally comes from a newer leader. But if the controller confirms this epoch after the listing, that
+// manifest predates a restore of the metadata, and this leader continues from it.
 func (s *Sweeper) loadManifestsAsLeader(ctx context.Context, w manifest.Writer, tp cluster.TopicPartition, epoch cluster.LeaderEpoch) (*manifestState, error) {
 	p, err := s.loadManifests(ctx, w, tp)
 	if err == nil && p.latest != nil && p.latest.LeaderEpoch > epoch {
@@ -266,8 +266,8 @@ func (s *Sweeper) manifestHeader(topic string, tp cluster.TopicPartition, sum ca
 	return m
 }
 
-// readCatalog returns a partition's summary and live segments. Where swaps can happen,
-// both are of one moment. Any other list only grows at its end, and is not held in memory.
+// readCatalog returns a partition's summary and live segments. For a compacted partition both come from one consistent snapshot.
+// Other segment lists only grow at the end, so they are streamed instead of held in memory.
 func (s *Sweeper) readCatalog(r Replica) (catalog.Summary, iter.Seq2[catalog.Segment, error], error) {
 	tp := r.TopicPartition()
 	if sum, _ := s.cfg.Catalog.Summary(tp); !compacted(r, sum) {
@@ -283,7 +283,7 @@ func (s *Sweeper) readCatalog(r Replica) (catalog.Summary, iter.Seq2[catalog.Seg
 	}, err
 }
 
-// compacted reports whether a partition's objects are or were subject to swaps or an import.
+// compacted reports whether compaction or an import can replace, or has replaced, a partition's objects.
 func compacted(r Replica, sum catalog.Summary) bool {
 	return sum.Generation > 0 || r.Settings().TierCompacted
 }

@@ -24,7 +24,7 @@ const (
 
 // deadUploads names unfinished uploads that may be aborted (W8).
 type deadUploads struct {
-	// prefix is a whole key where possible: MinIO finds uploads by no other.
+	// prefix is a complete key where possible, because MinIO does not list multipart uploads by a partial key.
 	prefix string
 	dead   func(key string) bool
 }

@@ -25,8 +25,7 @@ type ScrubReport struct {
 	At      time.Time
 	Objects int64
 	Bytes   int64
-	// Orphans are objects that nothing names, and that are too old for an
-	// upload under way.
+	// Orphans are unreferenced objects that are too old to belong to an upload in progress.
 	Orphans     int64
 	OrphanBytes int64
 	// Missing are live segments whose objects are not there, WrongSize those
@@ -43,8 +42,8 @@ func (r *ScrubReport) addProblem(n *int64, key, what string) {
 	}
 }
 
-// scrubOnSchedule scrubs at each multiple of the interval on the wall clock. A wait
-// that began at the start would never end on a broker that restarts more often.
+// scrubOnSchedule runs Scrub whenever the wall clock reaches a multiple of the interval. A timer counted
+// from startup would never fire on a broker that restarts more often than the interval.
 func (s *Sweeper) scrubOnSchedule() {
 	for {
 		now := s.cfg.Now()
@@ -96,9 +95,9 @@ func (s *Sweeper) Scrub(ctx context.Context) (ScrubReport, error) {
 	return report, err
 }
 
-// Compare is Scrub for some prefixes: the layout's root, or those of partitions. It passes
-// each object to listed, and says whether the catalog names it or, for a manifest, its
-// partition. Without listed, the bad objects go to Config.ReportBadObject.
+// Compare is like Scrub but covers only the given prefixes: the layout's root, or partition prefixes. It
+// calls listed for each object, with whether the catalog knows the object (for a manifest, its partition).
+// If listed is nil, bad objects are passed to Config.ReportBadObject.
 func (s *Sweeper) Compare(ctx context.Context, layout manifest.Layout, prefixes []string, listed func(info objstore.Info, named bool)) (ScrubReport, error) {
 	report := ScrubReport{At: s.cfg.Now()}
 	c := &scrubComparison{s: s, layout: layout, report: &report, seen: make(map[cluster.TopicPartition]bool)}

@@ -104,7 +104,7 @@ func (c *Config) setDefaults() {
 	}
 }
 
-// gracePeriod is how long an object stays after nothing names it any more.
+// gracePeriod returns how long an object is kept after the last reference to it is gone.
 func (c *Config) gracePeriod() time.Duration { return max(c.DeleteDelay, c.RecoveryWindow) }
 
 // retryState is the backoff of a partition whose sweeping fails. Only the sweeping

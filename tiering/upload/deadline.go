@@ -30,8 +30,8 @@ func (s *AdaptiveTimeout) Succeeded(took, allowed time.Duration) {
 	}
 }
 
-// IntentTTL is how long the catalog keeps the intent of an upload with the given
-// timeout. A request that was cancelled may still reach the store for a while.
+// IntentTTL returns how long the catalog remembers a pending upload with the given timeout. It exceeds the
+// timeout, because a cancelled request may still reach the store.
 func IntentTTL(allowed time.Duration) time.Duration {
 	return allowed + max(time.Second, allowed/10)
 }

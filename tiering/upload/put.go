@@ -36,8 +36,8 @@ func Put(ctx context.Context, store objstore.Store, key string, object *segmento
 	return err
 }
 
-// progressBody notes when an upload last got further, which tells a slow link from a
-// dead one. A retry that reads the same bytes again does not count.
+// progressBody records when an upload last made progress, to distinguish a slow link from a dead one.
+// Rereading the same bytes in a retry does not count as progress.
 type progressBody struct {
 	*segmentobject.Object
 

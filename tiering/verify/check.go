@@ -21,7 +21,7 @@ var (
 	errOtherObject = errors.New("it is intact, but not the object that the catalog describes")
 )
 
-// problemOf returns the problem that an error shows, or "" if it says nothing of the object (Y2).
+// problemOf classifies a read error. It returns "" if the error, such as an outage, is not the object's fault (Y2).
 func problemOf(err error) Problem {
 	switch {
 	case errors.Is(err, objstore.ErrNotFound):

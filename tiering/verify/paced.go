@@ -12,7 +12,7 @@ import (
 type throttledStore struct {
 	objstore.Store
 	run *verification
-	// uncounted is how much of the object's size the progress lacks. Bytes that are read twice count once.
+	// uncounted is how many of the object's bytes are not yet added to the progress. Bytes read twice count once.
 	uncounted int64
 }
 

@@ -133,7 +133,7 @@ func (r *verification) finding(key string, problem Problem, detail string) Findi
 	return f
 }
 
-// forEachLiveSegment holds no iterator of the catalog open while it calls visit.
+// forEachLiveSegment calls visit for each live segment. No catalog iterator is open during the calls.
 func (r *verification) forEachLiveSegment(partitions []cluster.TopicPartition, visit func(cluster.TopicPartition, catalog.Segment) error) error {
 	for _, tp := range partitions {
 		_, segments, err := r.Catalog.Snapshot(tp, 0)

@@ -23,8 +23,8 @@ const (
 	pollTimeout = 500 * time.Millisecond
 	// idleTimeout is how long a verification outlives the last request for it (Y3).
 	idleTimeout = 30 * time.Second
-	// runsMax bounds the runs that read at once. Capped runs are counted apart, so that they
-	// cannot keep the others out.
+	// runsMax bounds the concurrent verifications. Those with Request.Capped are counted separately, so that
+	// they cannot block the others.
 	runsMax = 4
 	// findingsPerResponse bounds the bad objects in one answer, and the unknown objects that a run names.
 	findingsPerResponse = 1000
@@ -37,7 +37,7 @@ type Config struct {
 	Store   objstore.Store
 	Catalog watch.Catalog
 	Image   func() *image.Image
-	// Layout fails unless the store is this cluster's.
+	// Layout returns the store's key layout, or an error if this cluster does not own the store.
 	Layout func(context.Context) (manifest.Layout, error)
 	// CatchUp returns once the metadata has all that the controller has committed.
 	CatchUp func(context.Context) error
@@ -46,7 +46,7 @@ type Config struct {
 	Remote *remotelog.Log
 	// Save makes the findings durable before a verification ends.
 	Save func()
-	// Self, Mesh and Endpoint bring verdicts to the other brokers.
+	// Self, Mesh and Endpoint are used to send verification results to the other brokers.
 	Self cluster.BrokerID
 	Mesh *peer.Mesh
 }
@@ -59,7 +59,7 @@ type Request struct {
 	// WholeStore adds the objects that belong to none of the Topics.
 	WholeStore     bool
 	BytesPerSecond int64 // 0: no limit
-	// Capped also holds the run to its share of CappedRate.
+	// Capped additionally limits the verification's read rate to its share of CappedRate.
 	Capped bool
 	// Began, if set, is called when the request begins a run.
 	Began func()

@@ -9,7 +9,7 @@ import (
 	"strandline/internal/varint"
 )
 
-// ID names a bundle. No ID is used twice (B3).
+// ID identifies a bundle, an object in the store that holds produced batches. No ID is used twice (B3).
 type ID struct {
 	Minute      int64 // when the bundle was uploaded, in minutes since 1970
 	Broker      cluster.BrokerID
@@ -24,7 +24,7 @@ type Span struct {
 	Position, Length int
 }
 
-// Ref locates the batches of one append for one broker. They lie within the Span.
+// Ref tells one broker where in a bundle object the batches of one append are. They lie within Span.
 type Ref struct {
 	Span             Span
 	Position, Length int    // in the bundle
@@ -50,12 +50,12 @@ type StoredBundle struct {
 
 // Store writes and reads bundles. Its methods may be called from several goroutines.
 type Store interface {
-	// Writable is false from a failed Put until a probe succeeds.
+	// Writable reports whether uploads work. After a failed Put it is false until a health probe succeeds.
 	Writable() bool
 	// Put stores the parts as one bundle, and does not keep them. It returns within
 	// bucket.write.timeout.ms. This broker can then read its Span without a download.
 	Put(ctx context.Context, parts []Part) (*StoredBundle, error)
-	// Readable is false from a failed download until a probe succeeds.
+	// Readable reports whether downloads work. After a failed download it is false until a health probe succeeds.
 	Readable() bool
 	// Prefetch starts to download a span, unless it is in memory or on its way. It does not block.
 	Prefetch(s Span)

@@ -17,7 +17,7 @@ type batchGroup struct {
 	items  []*pendingBatch // in their order of arrival
 	bytes  int             // size of the batches that go into the bundle
 	linger *time.Timer
-	// ready says that the bundle is stored, or that direct gives the reason for sending without one.
+	// ready is true once the group can be sent to the leaders. direct is why it bypasses the object store, or "".
 	ready  bool
 	direct string
 }
@@ -51,8 +51,8 @@ func (f *Forwarder) addToGroupLocked(p *PendingWrite, writable bool) {
 	}
 }
 
-// sendDirectLocked sends a write direct, behind only those of its own connection (B4). It returns
-// the bytes that a bundle would have carried.
+// sendDirectLocked sends a write to its leaders without the object store, after the earlier writes of the same connection only
+// (B4). It returns the number of bytes that bypassed the store.
 func (f *Forwarder) sendDirectLocked(p *PendingWrite) (bytes int) {
 	before := p.stream.lastGroup
 	for i := range p.items {
@@ -101,7 +101,7 @@ func (f *Forwarder) sealGroupLocked() {
 	f.markGroupReadyLocked(l)
 }
 
-// putBundle writes a bundle, and tells its readers at once, so that all downloads run together.
+// putBundle uploads a bundle, and then tells all brokers that need it to prefetch it, so that their downloads run in parallel.
 func (f *Forwarder) putBundle(l *batchGroup, parts []bundle.Part, items []*pendingBatch) {
 	written, err := f.cfg.Bundles.Put(f.draining, parts)
 	at := make([]bundle.Location, len(parts))
@@ -153,7 +153,7 @@ func (f *Forwarder) markGroupReadyLocked(l *batchGroup) {
 
 // sendToLeadersLocked sends each leader its part of a write.
 func (f *Forwarder) sendToLeadersLocked(p *PendingWrite) {
-	// After a pause of this process, the client may have sent the batches elsewhere.
+	// Drop an abandoned or expired write: if this process was paused, the client may have retried on another broker.
 	dropped := f.ctx.Err() != nil || p.stream.ctx.Err() != nil && p.write.Acks != 0 || !time.Now().Before(p.deadline)
 	img, byLeader := f.cfg.Image(), map[cluster.BrokerID][]*pendingBatch{}
 	for i := range p.items {
@@ -177,7 +177,7 @@ func (f *Forwarder) sendLocked(leader cluster.BrokerID, items []*pendingBatch) {
 		it.produceNumber, p.Batches = p.number, append(p.Batches, it.Batch)
 	}
 	f.sent[p.number] = items
-	// Without a result for each batch, the forwarded produce has not reached the leader's logs or its answer is lost.
+	// Missing results mean that the leader did not append the batches, or that its response was lost.
 	finishLocked := func(results []Result) {
 		if len(results) != len(items) {
 			results = slices.Repeat([]Result{{Err: ErrNoLeader}}, len(items))
@@ -204,8 +204,8 @@ func (f *Forwarder) sendLocked(leader cluster.BrokerID, items []*pendingBatch) {
 	}
 }
 
-// appendRecords encodes the records of a forwarded produce for a leader that cannot read their
-// bundle. It encodes none if the forwarded produce has its answer.
+// appendRecords encodes the records of a forwarded produce for a leader that cannot download their bundle. It encodes no
+// records if that produce has already been answered.
 func (f *Forwarder) appendRecords(b []byte, records []Batch, leader cluster.BrokerID) []byte {
 	b = varint.Uint(b, uint64(len(records)))
 	for _, r := range records {

@@ -26,7 +26,7 @@ type forwardedProduce struct {
 	Write
 }
 
-// appendTo encodes the call. sized is told the bytes that each batch takes.
+// appendTo appends the encoded request to b, and calls sized with each batch and its encoded size.
 func (p *forwardedProduce) appendTo(b []byte, sized func(*Batch, int)) []byte {
 	at := len(b)
 	b = varint.Uint(varint.Uint(append(b, kindAppend), p.number), p.stream)

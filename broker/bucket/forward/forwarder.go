@@ -22,7 +22,7 @@ import (
 
 const (
 	streamKind = "writes"
-	// callsMax bounds the unanswered calls to one leader. The buffer is the usual limit.
+	// callsMax bounds the unanswered calls to one leader. The write buffer's memory limit is normally reached first.
 	callsMax = 1 << 18
 	// batchOverhead is the memory that a batch is charged besides its records.
 	batchOverhead = 512
@@ -75,7 +75,7 @@ func New(cfg Config) *Forwarder {
 	f.memory = semaphore.NewWeighted(f.memoryMax())
 	f.ctx, f.cancel = context.WithCancel(context.Background())
 	f.draining, f.startDrain = context.WithCancel(f.ctx)
-	f.numbers.Store(rand.Uint64N(1 << 40)) //nolint:gosec // only unlike the numbers of the last run
+	f.numbers.Store(rand.Uint64N(1 << 40)) //nolint:gosec // need only differ from the numbers used before a restart
 	f.own = f.newInbox(f.ctx, cfg.Self)
 	f.peerStreams = ordered.New(ordered.Config{
 		Mesh: cfg.Mesh, Kind: streamKind, BytesMax: cfg.Settings.BufferBytes + 2*cfg.RequestBytesMax, CallsMax: callsMax,
@@ -87,7 +87,7 @@ func New(cfg Config) *Forwarder {
 // memoryMax is the half of bucket.write.buffer.bytes for unanswered writes. Downloads get the other half.
 func (f *Forwarder) memoryMax() int64 { return int64(f.cfg.Settings.BufferBytes / 2) }
 
-// Serve begins to take writes from receivers. sessions returns a new Session.
+// Serve starts accepting the writes that other brokers forward. sessions must return a new Session on each call.
 func (f *Forwarder) Serve(sessions func() Session) {
 	f.sessions = sessions
 	f.peerStreams.Listen()
@@ -136,7 +136,7 @@ func (f *Forwarder) Close() error {
 	return nil
 }
 
-// Why records travel without a bundle.
+// The reasons for which records bypass the object store, as metric labels.
 const (
 	causeSmall     = "small"
 	causeHeldBack  = "held_back"
@@ -152,7 +152,7 @@ type metrics struct {
 
 var directCauses = []string{causeSmall, causeHeldBack, causePutFailed, causeGetFailed, causeStopping}
 
-// DirectBytes returns the bytes that took no bundle since the start, by cause.
+// DirectBytes returns the bytes that have bypassed the object store since startup, by cause.
 func (f *Forwarder) DirectBytes() map[string]float64 {
 	bytes := map[string]float64{}
 	for _, cause := range directCauses {

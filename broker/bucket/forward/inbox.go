@@ -10,8 +10,9 @@ import (
 	"strandline/internal/varint"
 )
 
-// leaderInbox serves the produces that one broker forwards to this leader. Downloads run concurrently, and a
-// partition's produces then go on in order. After that, each waits only for those of its own client Stream.
+// leaderInbox serves the produce requests that one broker forwards to this leader. Their records are downloaded concurrently,
+// and the requests are released in arrival order per partition. Each then waits only for earlier requests of the same client
+// Stream.
 type leaderInbox struct {
 	f        *Forwarder
 	ctx      context.Context // ends with the connection from the forwarding broker
@@ -107,7 +108,7 @@ func (x *leaderInbox) end(stream uint64, t *produceProgress) {
 	}
 }
 
-// download reads the records that the forwarded produce came without.
+// download reads a forwarded produce's records from their bundle in the object store, and reports whether it succeeded.
 func (x *leaderInbox) download(p *forwardedProduce) bool {
 	for i := range p.Batches {
 		b := &p.Batches[i]
@@ -126,7 +127,7 @@ func (x *leaderInbox) download(p *forwardedProduce) bool {
 	return true
 }
 
-// askReceiver gets the forwarded produce's records from the receiver, in place of the store.
+// askReceiver fetches a forwarded produce's records from the forwarding broker instead of the object store.
 func (x *leaderInbox) askReceiver(p *forwardedProduce) bool {
 	got := make(chan [][]byte, 1)
 	if x.f.peerStreams.Call(x.ctx, x.receiver, func(b []byte) []byte { return varint.Uint(append(b, kindRecords), p.number) }, ordered.Callbacks{

@@ -3,19 +3,20 @@ package forward
 import "time"
 
 const (
-	// periodMin is the shortest measurement of a connection that writes through the store, and
-	// directPeriod that of a connection that bypasses it.
+	// periodMin is the minimum duration of a throughput sample while a connection writes through the object store. directPeriod
+	// is the same while it bypasses the store.
 	periodMin, directPeriod = 500 * time.Millisecond, 2 * time.Second
-	// trialEvery bounds how long a backlog can go unnoticed. Java's records expire after twice that.
+	// trialEvery is the interval between trials of bypassing the store, which detect a producer's backlog. It is half of the
+	// Java producer's delivery timeout.
 	trialEvery = time.Minute
-	// tunedBytesPerSecond empties a Java producer's default buffer in half a minute.
+	// tunedBytesPerSecond is the throughput at which a Java producer's default buffer drains in about 30 seconds.
 	tunedBytesPerSecond = 1 << 20
-	// backlogMin starts a trial at any rate. backlogMax is how far a tuned producer may fall
-	// behind; only a larger buffer than Java's holds that much.
+	// backlogMin is the producer lag that triggers a trial of bypassing the store at any throughput. backlogMax is the lag
+	// tolerated from a producer with large batches; only a buffer above Java's default holds that much.
 	backlogMin, backlogMax = 2 * time.Second, 45 * time.Second
 
-	// These are multiples of a connection's rate through the store. Without a backlog, a trial
-	// reaches about 1.5, because the client sends what it collected during its last wait.
+	// Thresholds for switching routes, as multiples of the connection's throughput through the store. Even without a backlog, a
+	// bypass trial reaches about 1.5, because the client sends what it buffered during its last wait.
 	gainToGoDirect, gainToStayDirect, growthToTryAgain = 3, 1.25, 1.5
 )
 
@@ -36,9 +37,9 @@ const (
 	routeDirect            // bypass the store, because the client sent faster in the trial
 )
 
-// routeChooser decides whether the store's latency holds a connection back. A client that mostly
-// waits with all its requests in flight may have a backlog, or may just collect larger
-// batches meanwhile. The protocol does not tell which, so a short trial decides.
+// routeChooser decides whether a connection's writes should bypass the object store because its latency limits their
+// throughput. A client that is usually at its in-flight limit may be falling behind, or may just be building larger batches.
+// The protocol does not tell which, so routeChooser briefly bypasses the store and compares the rates.
 type routeChooser struct {
 	route    route
 	inFlight int
@@ -46,7 +47,7 @@ type routeChooser struct {
 	period   rateSample
 	// stored is the last sample taken while writing through the store.
 	stored rateSample
-	// quietRate is the records a second at which the last trial found no backlog.
+	// quietRate is the rate, in records per second, at which the last trial of bypassing the store found no backlog.
 	quietRate float64
 	nextTrial time.Time
 	// leastAge is the least age of the records since the client last kept up. backlog is how much
@@ -63,10 +64,10 @@ type rateSample struct {
 	// window is the most requests in flight, and blocked is the time spent with that many.
 	window  int
 	blocked time.Duration
-	// largeBytes sums the requests with a large batch.
+	// largeBytes is the total size of the requests that had RequestSize.Large set.
 	largeBytes              int
 	largestBatch, lastBatch int
-	// fullBatches counts the requests since two batches in a row would have fitted into one.
+	// fullBatches counts the requests since two consecutive batches were last small enough to fit into one.
 	fullBatches int
 }
 
@@ -74,7 +75,7 @@ func (m *rateSample) rate() float64 { return float64(m.records) / m.lasted.Secon
 
 func (m *rateSample) mostlyBlocked() bool { return m.blocked > m.lasted*2/3 }
 
-// recordResponses notes the answers to n requests.
+// recordResponses updates the in-flight statistics after n requests have been answered.
 func (p *routeChooser) recordResponses(now time.Time, n int) {
 	if p.inFlight == p.period.window {
 		p.period.blocked += now.Sub(p.changed)
@@ -82,7 +83,7 @@ func (p *routeChooser) recordResponses(now time.Time, n int) {
 	p.inFlight, p.changed = p.inFlight-n, now
 }
 
-// recordRequest notes a request, and returns its route.
+// recordRequest adds a request to the current sample, and returns whether it goes through the object store or bypasses it.
 func (p *routeChooser) recordRequest(now time.Time, s RequestSize) route {
 	m := &p.period
 	if m.began.IsZero() {

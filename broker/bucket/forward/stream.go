@@ -37,7 +37,7 @@ type PendingWrite struct {
 	timer    *time.Timer
 	left     int // items without a result
 	done     chan struct{}
-	// requests counts this request and those behind it whose responses wait only for it.
+	// requests counts this Produce request plus the later ones whose responses are blocked only by this write.
 	requests      int
 	heldBackBytes int
 }
@@ -158,8 +158,8 @@ func (it *pendingBatch) overtakes(leader cluster.BrokerID) bool {
 	return first.leader != cluster.NoBroker && first.leader != leader
 }
 
-// finishLocked gives the batch its result, unless it has one. A failure also fails the
-// unsent batches behind it (B4). They fail at once, so that later ones start afresh.
+// finishLocked sets the batch's result, unless it has one. A failure immediately fails the unsent batches queued behind it
+// (B4), so that batches that arrive later are unaffected.
 func (it *pendingBatch) finishLocked(r Result) {
 	if it.finished {
 		return

@@ -50,8 +50,8 @@ type Session interface {
 	Append(ctx context.Context, receiver cluster.BrokerID, w Write) (await func() []Result)
 }
 
-// ShouldForward reports whether a broker forwards a partition's writes (B11). A leader with
-// its whole ISR in one zone has nothing to save, and appends at once.
+// ShouldForward reports whether broker self sends a partition's writes through the Forwarder (B11). A leader whose whole ISR is
+// in one zone has no cross-zone traffic to save, and appends directly.
 func ShouldForward(img *image.Image, t *image.Topic, index int32, self cluster.BrokerID) bool {
 	if !t.Bucket() || index < 0 || int(index) >= len(t.Partitions) {
 		return false

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// clientsMax bounds a table of clients. A full table drops its smaller half.
+	// clientsMax bounds the rows of a clientTable. A full table evicts the half of the clients with the least traffic.
 	clientsMax = 1024
 	// nameMax is how many bytes of a client id or a principal the table keeps.
 	nameMax = 200
@@ -42,8 +42,8 @@ type Client struct {
 	caller *caller // set only for a client whose zone is unknown
 }
 
-// Client describes the sender of a request. A zone in which no broker runs counts as no
-// zone, because it may be another name for this one. Only the connection's reader may call it.
+// Client returns the traffic counter for a request's sender. A zone without brokers is treated as unknown, because it may be an
+// alias of this broker's zone. Only the connection's reader may call it.
 func (m *Meter) Client(c *Conn, zone string, clientID []byte, principal, remote string) Client {
 	switch {
 	case m == nil:
@@ -74,8 +74,8 @@ func (c *Conn) caller(clientID []byte, principal, remote string) *caller {
 	return c.last
 }
 
-// CountHeldBack counts bytes of bucket topics that went direct because the store held their
-// client back. Only the connection's reader may call it.
+// CountHeldBack counts bytes of bucket topics that bypassed the object store because its latency was slowing the client. Only
+// the connection's reader may call it.
 func (m *Meter) CountHeldBack(c *Conn, clientID []byte, principal, remote string, bytes int) {
 	if m != nil && bytes > 0 {
 		who := c.caller(clientID, principal, remote)

@@ -17,16 +17,16 @@ const (
 	idempotentWindow = 5
 )
 
-// LargeBatch reports whether a batch shows a raised batch.size, or is as good as one.
-// A single record may exceed that setting, and so may a compressed batch by a little.
+// LargeBatch reports whether a batch is as large as those of a producer with batch.size above the default. It allows for the
+// fact that a single record, or by a little a compressed batch, can exceed batch.size.
 func LargeBatch(bytes, records int) bool {
 	return records > 1 && bytes > defaultBatchBytes*3/2 || bytes >= 16*defaultBatchBytes
 }
 
-// Forecast predicts whether a producer of ordinary topics would go direct after a switch to
-// write.path=bucket. Its zero value is ready for use.
+// Forecast predicts whether a producer's writes would bypass the object store if its topics were switched to write.path=bucket.
+// Its zero value is ready for use.
 type Forecast struct {
-	// Java says that the client has Java's defaults, until it sends a large batch.
+	// Java means that the client is assumed to use the Java producer's default settings, until it sends a large batch.
 	Java bool
 
 	largest    int
@@ -37,8 +37,8 @@ type Forecast struct {
 	heldBack   bool
 }
 
-// HeldBack notes a batch. It reports whether the producer wrote more to its partitions in the
-// last second than its batches would carry through the store.
+// HeldBack records a produced batch. It reports whether the producer's throughput in the last second exceeded what its batch
+// size would allow at the object store's latency.
 func (f *Forecast) HeldBack(now time.Time, tp cluster.TopicPartition, bytes, records int, idempotent bool) bool {
 	if lasted := now.Sub(f.began); lasted >= time.Second {
 		inFlight := max(f.largest, defaultBatchBytes) * bits.OnesCount64(f.partitions)

@@ -9,7 +9,7 @@ import (
 	"strandline/metadata/image"
 )
 
-// Cause says why bytes travel.
+// Cause is the kind of operation that caused network traffic.
 type Cause uint8
 
 // The causes of traffic. Brokers exchange these numbers, and those of Locality.
@@ -22,7 +22,7 @@ const (
 	causeCount
 )
 
-// String is "" for a cause of a later release.
+// String returns the cause's name, or "" for a value that only a newer release knows.
 func (c Cause) String() string {
 	return [...]string{"produce", "consume", "replication", "forward", "untuned", ""}[min(c, causeCount)]
 }
@@ -90,8 +90,8 @@ func (m *Meter) add(f Flow, bytes int) {
 	c.(*counters)[f.Cause][f.Reach].Add(int64(bytes))
 }
 
-// Flows returns the bytes since the start, without empty flows. It drops deleted topics and
-// sums their bytes under the zero id, so that no total falls.
+// Flows returns the non-zero byte counts since startup. The counts of deleted topics are merged under the zero topic id, so
+// that totals never decrease.
 func (m *Meter) Flows() map[Flow]float64 {
 	flows := map[Flow]float64{}
 	if m == nil {

@@ -20,9 +20,8 @@ type Client struct {
 	Steered bool
 }
 
-// Of finds a client's zone. The first of its id, its address and its listener that names
-// the rack of a broker decides. With zone=none in the id, the client is not steered, but
-// the address or the listener still tells its zone.
+// Of determines a client's zone from its client id, address and listener, in that order: the first that maps to a broker's rack
+// wins. zone=none in the client id turns off routing by zone, but the address or listener still sets Zone.
 func Of(zones config.Zones, brokers []*image.Broker, clientID string, address netip.Addr, listener string) Client {
 	named := zoneFromClientID(clientID, brokers)
 	if named != "" && named != config.NoZone {

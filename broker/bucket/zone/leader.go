@@ -7,9 +7,8 @@ import (
 	"strandline/metadata/image"
 )
 
-// Leader returns the broker that a client in a zone is given as the leader of a partition
-// of t. That is the true leader for the zone "", if the leader is in the zone, and if no
-// replica there can serve the listener. Leader does not allocate.
+// Leader returns the broker to advertise as a partition's leader to a client in zone. It returns the real leader if zone is "",
+// if the leader is in that zone, or if no replica in that zone can serve the listener. Leader does not allocate.
 //
 // Several replicas in one zone share the partitions. When one of them leaves the ISR, only
 // its own partitions get another broker.

@@ -54,8 +54,8 @@ func (g *Group) CheckUpgrade(maxSize int) error {
 	return nil
 }
 
-// Upgrade makes the group dead, because it goes on as a KIP-848 one: its record
-// is deleted, and waiting members must rejoin (ErrRebalanceInProgress).
+// Upgrade marks the classic group as dead when a KIP-848 group replaces it. It deletes the group's record, and tells waiting
+// members to rejoin with ErrRebalanceInProgress.
 func (g *Group) Upgrade(now time.Time) group.Effects {
 	ev := &event{now: now}
 	for _, m := range g.members {

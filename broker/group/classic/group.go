@@ -38,7 +38,7 @@ type Group struct {
 	// stateTime is when the group entered its state; zero if its record's version lacks that time.
 	stateTime time.Time
 
-	// protocolType is "" in a group that never had members: a simple one.
+	// protocolType is "" in a simple group, which is one that has never had members.
 	protocolType string
 	protocol     string
 	leader       string
@@ -48,10 +48,9 @@ type Group struct {
 	members []*member
 	byID    map[string]*member
 	static  map[string]*member // by instance id
-	// pending are sessions of clients that were told a member id and have not
-	// joined with it.
+	// pending holds the sessions of clients that were assigned a member id but have not rejoined with it yet (KIP-394).
 	pending map[string]*session
-	// supporters counts, by protocol name, the members that support it.
+	// supporters maps each protocol name to the number of members that support it.
 	supporters map[string]int
 	joining    int // number of members with a waiting JoinGroup
 	unsynced   int // members that have joined and not synced
@@ -67,9 +66,8 @@ type Group struct {
 	syncDeadline time.Time
 }
 
-// New returns an empty group that has no record in the log yet. It serves a first
-// join or a commit without membership, and refuses clients that claim to be
-// members.
+// New returns an empty group that has no record in the log yet. The group accepts a first join or a non-member's offset commit,
+// and rejects clients that claim to be members.
 func New(cfg Config, id string, now time.Time) *Group {
 	return &Group{
 		cfg: cfg, id: id,
@@ -91,8 +89,8 @@ func (g *Group) Generation() int32 { return g.generation }
 // Protocol is the protocol of this generation, or "".
 func (g *Group) Protocol() string { return g.protocol }
 
-// Idle: reports whether Load could restore the whole state, so that the caller may drop
-// the group from memory. A group without a record is then gone for good.
+// Idle reports whether the group can be evicted from memory because Load would restore its whole state. Evicting a group that
+// has no record deletes it.
 func (g *Group) Idle() bool {
 	return g.state == group.Dead || g.state == group.Empty && len(g.pending) == 0
 }

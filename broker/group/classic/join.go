@@ -41,8 +41,8 @@ func (g *Group) handleJoin(ev *event, req group.JoinRequest) {
 	}
 }
 
-// hasRoom reports whether the member fits group.max.size. During a rebalance only joined
-// members count, so the last to join are refused if the limit was lowered.
+// hasRoom reports whether the member can join without exceeding group.max.size. During a rebalance, only members that have
+// rejoined are counted, so if the limit was lowered the last to rejoin are rejected.
 func (g *Group) hasRoom(memberID string) bool {
 	m := g.byID[memberID]
 	switch g.state {

@@ -90,7 +90,7 @@ func (g *Group) remove(ev *event, m *member) {
 	}
 }
 
-// updateMember stores a member's join parameters and parks the join.
+// updateMember stores a member's JoinGroup parameters and leaves the request waiting for its response.
 func (g *Group) updateMember(ev *event, m *member, req group.JoinRequest) {
 	g.countProtocols(m, -1)
 	m.protocols = req.Protocols
@@ -126,7 +126,7 @@ func (g *Group) answerSync(ev *event, m *member, r group.Reply) bool {
 	return true
 }
 
-// markSynced: stops expecting a SyncGroup from m in this generation.
+// markSynced stops expecting a SyncGroup from m in this generation.
 func (g *Group) markSynced(m *member) {
 	if m.unsynced {
 		m.unsynced = false
@@ -134,7 +134,7 @@ func (g *Group) markSynced(m *member) {
 	}
 }
 
-// countProtocols adds n to the supporters of each protocol that m has.
+// countProtocols adds n to the member count of each protocol that m supports.
 func (g *Group) countProtocols(m *member, n int) {
 	for _, p := range m.protocols {
 		if g.supporters[p.Name] += n; g.supporters[p.Name] == 0 {
@@ -143,8 +143,8 @@ func (g *Group) countProtocols(m *member, n int) {
 	}
 }
 
-// supports reports whether a member can join with these protocols: an empty group
-// takes any protocol, others one that all members have.
+// supports reports whether a member with these protocols can join. An empty group accepts any protocol. Otherwise one of them
+// must be supported by all members.
 func (g *Group) supports(protocolType string, protocols []group.Protocol) bool {
 	if g.state == group.Empty {
 		return protocolType != "" && len(protocols) > 0

@@ -73,9 +73,8 @@ func (g *Group) Subscribed(topic string) bool {
 	return ok
 }
 
-// Expiry implements group.OffsetRules: a group that had members keeps its offsets while
-// they are there and for the retention after (KIP-211). Offsets of topics that a stable
-// consumer group does not read, and those of a simple group, count from their commit.
+// Expiry implements group.OffsetRules. In a group that has had members, offset retention starts when the group becomes empty
+// (KIP-211). It starts at the commit for a simple group, and for topics that a stable consumer group does not subscribe to.
 func (g *Group) Expiry() (group.Expiry, bool) {
 	switch {
 	case g.protocolType == "":

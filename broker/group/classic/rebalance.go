@@ -135,7 +135,7 @@ func (g *Group) electLeader() bool {
 	return i >= 0
 }
 
-// clearPendingSyncs: stops waiting for any member's SyncGroup.
+// clearPendingSyncs stops waiting for any member's SyncGroup.
 func (g *Group) clearPendingSyncs() {
 	g.syncDeadline = time.Time{}
 	for _, m := range g.members {

@@ -29,7 +29,7 @@ func (g *Group) replaceStaticMember(ev *event, m *member, req group.JoinRequest)
 		g.persist(ev)
 		g.answerJoin(ev, m, group.Reply{Join: g.replacedResponse(m, leader, req.CanSkipAssignment)})
 	default:
-		// The leader's assignment would use the old member id.
+		// Rebalance, because the assignment that the leader is computing would use the old member id.
 		g.prepareRebalance(ev)
 	}
 }

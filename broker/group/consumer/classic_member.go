@@ -179,8 +179,7 @@ func (g *Group) Sync(now time.Time, env Env, req group.SyncRequest) group.Effect
 	}})
 }
 
-// classicSender returns the member that a request of the classic protocol is
-// from.
+// classicSender looks up and validates the member that sent a classic-protocol request.
 func (e *event) classicSender(memberID, instanceID string, generation int32) (*member, error) {
 	m, err := e.FindMember(memberID, instanceID, false)
 	switch {
@@ -221,7 +220,7 @@ func (g *Group) HeartbeatClassic(now time.Time, env Env, req group.HeartbeatRequ
 	return e.reply(group.Reply{Token: req.Token, Err: err})
 }
 
-// awaitsPartitions reports whether others still hold partitions of the member's target.
+// awaitsPartitions reports whether other members still own partitions in m's target assignment.
 func (e *event) awaitsPartitions(m *member) bool {
 	for topic, partitions := range e.Targets[m.ID] {
 		for _, p := range partitions {

@@ -33,8 +33,7 @@ type Config struct {
 	// AssignmentInterval is the least time from one target assignment to the
 	// next (KIP-1263); 0: none.
 	AssignmentInterval time.Duration
-	// RegexRefreshInterval is how often regular expressions are matched again
-	// where no topic was created.
+	// RegexRefreshInterval is how often regex subscriptions are matched again when no topic has been created.
 	RegexRefreshInterval time.Duration
 	// Assignors are the assignors that members may ask for, the default first;
 	// at least one of Uniform and Range.

@@ -30,7 +30,7 @@ type MemberDescription struct {
 	// Assigned is the current assignment, including pending revocations. Target is
 	// the target assignment. Both omit deleted topics.
 	Assigned, Target []NamedPartitions
-	// Classic: says that the member uses the classic protocol. The response has it from version 1.
+	// Classic is true if the member uses the classic protocol. It is sent in response versions 1 and later.
 	Classic bool
 }
 

@@ -64,8 +64,7 @@ func readClassicAssignment(topics Topics, b []byte) (assignment, error) {
 	return a, nil
 }
 
-// encodeClassicAssignment writes an assignment as the leader of a classic group would, in
-// the version of a member's metadata; without topics that are deleted.
+// encodeClassicAssignment encodes an assignment in the given ConsumerProtocol version, omitting deleted topics.
 func encodeClassicAssignment(topics Topics, version int16, a assignment) []byte {
 	m := kmsg.ConsumerMemberAssignment{Version: version}
 	for _, id := range a.Topics() {

@@ -17,7 +17,7 @@ type Group struct {
 	// State stored in records.
 
 	regexes map[string]regexValue
-	// partitionsRecord: says that the log has an obsolete partition metadata record from Apache Kafka 4.0 to delete.
+	// partitionsRecord is true if the log has Apache Kafka 4.0's obsolete partition metadata record, which must be deleted.
 	partitionsRecord bool
 
 	// State derived from the records.

@@ -80,7 +80,7 @@ func (e *event) heartbeat(req group.ConsumerHeartbeatRequest) (group.ConsumerHea
 	if req.InstanceID != "" && req.MemberEpoch == group.JoinEpoch && e.Members[e.Instances[req.InstanceID]] == old {
 		m = e.replaceStaticMember(old, strings.Clone(req.MemberID))
 	}
-	// Checked first, so that a regex that the member drops now still counts as recently matched.
+	// Check before updating the member, so that a regex it unsubscribes from still counts as recently refreshed.
 	had, mayMatch := m.Assigned, e.mayRefreshRegexes()
 	m, subscribed := e.updateMember(m, about)
 	e.updateTargetAssignment()
@@ -177,9 +177,8 @@ func (e *event) replaceStaticMember(old *member, id string) *member {
 	return e.ReplaceStaticMember(e.putRecord, old, id, old.memberValue)
 }
 
-// updateMember records a member's settings and subscription. It begins a new epoch
-// if the target assignment depends on what changed. A new expression begins one
-// only when it is matched. subscribed reports a changed subscription.
+// updateMember records a member's settings and subscription, and bumps the group epoch if the change affects the target
+// assignment. A new regex bumps the epoch only once it is resolved. subscribed reports whether the subscription changed.
 func (e *event) updateMember(m *member, about memberValue) (_ *member, subscribed bool) {
 	old, changed, first := m.memberValue, false, e.Empty()
 	if e.Members[m.ID] == nil || !about.equal(old) {
@@ -193,7 +192,7 @@ func (e *event) updateMember(m *member, about memberValue) (_ *member, subscribe
 	e.dropRegex(stringOrEmpty(old.regex))
 	e.bumpEpoch(changed || newNames || newRegex && (matched || stringOrEmpty(about.regex) == ""))
 	if first && e.Epoch == roster.FirstEpoch {
-		// The coordinator finds a stored group by this record.
+		// Write the group's metadata record, because the coordinator looks up stored groups by it.
 		e.putRecord(kindGroup, "", groupValue{Epoch: e.Epoch, Hash: e.Hash})
 	}
 	return m, newNames || newRegex
@@ -234,8 +233,7 @@ func (e *event) updateTargetAssignment() {
 	e.SetTargets(e.putRecord, e.now, ids, assign(e.preferredAssignor(e.Config), subscribers, partitions))
 }
 
-// reconcile moves a member towards its target. owned lists the partitions that it
-// reports.
+// reconcile moves a member towards its target assignment. owned lists the partitions that the member says it owns.
 func (e *event) reconcile(m *member, owned []group.TopicPartitions, subscribed bool) {
 	var topics roster.Topics // made on first use: most heartbeats need none
 	reads := func(topic cluster.TopicID) bool {

@@ -42,5 +42,5 @@ func (g *Group) CheckOffsetDelete() error { return nil }
 // Subscribed reports whether a member reads the topic.
 func (g *Group) Subscribed(topic string) bool { return g.byName[topic] > 0 || g.byRegex[topic] > 0 }
 
-// Expiry makes each offset's retention count from its commit.
+// Expiry implements group.OffsetRules. Each offset's retention period starts when it is committed.
 func (g *Group) Expiry() (group.Expiry, bool) { return group.Expiry{}, true }

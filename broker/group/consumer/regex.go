@@ -11,8 +11,7 @@ import (
 	"strandline/broker/group/roster"
 )
 
-// regexRefreshMin is the least time from one matching of all expressions of a
-// group to the next, however often topics are created.
+// regexRefreshMin is the minimum interval between refreshes of a group's regex matches, even if topics are created.
 const regexRefreshMin = 10 * time.Second
 
 // regexCharsInErrorMax bounds the characters of a regex that an error message quotes.
@@ -67,8 +66,8 @@ func (e *event) refreshRegexes(hidden func(topic string) bool) {
 	e.bumpEpoch(changed || e.targetIsStale())
 }
 
-// targetIsStale reports whether the current target gives a member a topic that
-// it no longer reads. That happens when its new expression matches nothing.
+// targetIsStale reports whether the target assignment gives a member a topic that it no longer subscribes to. That happens when
+// the member's new regex matches no topic.
 func (e *event) targetIsStale() bool {
 	if e.Target.Epoch < e.Epoch {
 		return false // a new target is due anyway

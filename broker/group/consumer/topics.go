@@ -17,9 +17,8 @@ type (
 	Topics = roster.Topics
 )
 
-// regexInstructionsMax bounds the size of a regular expression, in instructions: to match
-// a name takes up to that many steps for each of its characters, while the other
-// groups of the partition wait.
+// regexInstructionsMax bounds the compiled size of a regex. Matching takes up to one step per instruction for each character of
+// a topic name, and blocks the partition's other groups.
 const regexInstructionsMax = 10_000
 
 var errLargeExpression = fmt.Errorf("it has more than %d instructions", regexInstructionsMax)
@@ -59,8 +58,7 @@ func instructionCount(re *syntax.Regexp) int {
 	return n
 }
 
-// matchTopics returns the topics that each of the expressions matches, in order. One
-// that cannot be compiled matches none.
+// matchTopics returns the sorted topic names that each regex matches. A regex that does not compile matches none.
 func matchTopics(topics Topics, expressions []string) map[string][]string {
 	names := slices.Sorted(topics.Names())
 	matched := map[string][]string{}

@@ -173,8 +173,7 @@ func (u *uniformAssignor) fillQuotas() {
 	}
 }
 
-// topicsByDemand sorts the topics by partitions per subscriber, highest first, because the
-// others leave more choice.
+// topicsByDemand sorts topics by partitions per subscriber, highest first, so that the most constrained come first.
 func (u *uniformAssignor) topicsByDemand() []cluster.TopicID {
 	return slices.SortedFunc(slices.Values(u.topics), func(a, b cluster.TopicID) int {
 		// Cross-multiply to compare the fractions without dividing.
@@ -216,9 +215,8 @@ func (u *uniformAssignor) balance() {
 	}
 }
 
-// balanceTransitively evens out partition counts that no single move can. If A has two more than C, and
-// only B shares a topic with each, B takes one from A and C one from B. The result is as
-// even as possible.
+// balanceTransitively evens out partition counts through chains of moves, as far as possible. For example, if A has two more
+// partitions than C and only B shares a topic with each, B takes one from A and C takes one from B.
 func (u *uniformAssignor) balanceTransitively() {
 	done := make([]bool, len(u.subscribers))
 	for {
@@ -249,8 +247,8 @@ type transferStep struct {
 	topic cluster.TopicID
 }
 
-// transferFrom finds the shortest path of moves to a subscriber with two partitions fewer
-// than from, and moves one partition along each step.
+// transferFrom finds the shortest chain of moves from the given subscriber to one with two fewer partitions, and moves one
+// partition along each link.
 func (u *uniformAssignor) transferFrom(from int, done []bool, seen map[cluster.TopicID]bool) bool {
 	if done[from] {
 		return false
@@ -359,8 +357,7 @@ func (u *uniformAssignor) balanceTopic(topic cluster.TopicID, most, least *loadH
 	return moved
 }
 
-// newLoadHeap makes a heap with the fewest partitions on top for sign 1, and with the
-// most for -1.
+// newLoadHeap returns a heap of subscribers by partition count: a min-heap if sign is 1, a max-heap if it is -1.
 func (u *uniformAssignor) newLoadHeap(sign int) *loadHeap {
 	return &loadHeap{load: u.load, sign: sign, at: slices.Repeat([]int{noSubscriber}, len(u.subscribers))}
 }

@@ -67,7 +67,7 @@ func (r *Roster[M]) FindMember(memberID, instanceID string, anyID bool) (M, erro
 	return m, nil
 }
 
-// FencedInstanceError returns the error for a member whose instance id now belongs to another member, by.
+// FencedInstanceError returns the error for a static member whose instance id was taken over by another member.
 func FencedInstanceError(memberID, instanceID, by string) error {
 	return fmt.Errorf("%w: member %[4]q, not %[2]q, has %[3]q", group.ErrFencedInstance, memberID, instanceID, by)
 }

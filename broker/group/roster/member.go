@@ -81,8 +81,7 @@ func (r *Roster[M]) ArmRebalance(now time.Time, of M) {
 // ExpiredMembersMax bounds the members that one ExpireMembers removes, so that their records fit one batch.
 const ExpiredMembersMax = 256
 
-// ExpireMembers gives the members that have missed a deadline to remove, in order, and then
-// computes Deadline again from the members' deadlines.
+// ExpireMembers calls remove with the sorted members that have missed a deadline, and then recomputes Deadline.
 func (r *Roster[M]) ExpireMembers(now time.Time, remove func(gone ...M)) {
 	if r.nextDeadline.IsZero() || now.Before(r.nextDeadline) {
 		return

@@ -131,7 +131,7 @@ func (s Reconciler) advance(c CurrentAssignment) CurrentAssignment {
 	return next
 }
 
-// Equal reports whether both would have the same record.
+// Equal reports whether v and w would encode to the same record.
 func (v CurrentAssignment) Equal(w CurrentAssignment) bool {
 	return v.Epoch == w.Epoch && v.Previous == w.Previous && v.State == w.State && v.Assigned.Equal(w.Assigned) && v.Revoking.Equal(w.Revoking)
 }

@@ -41,7 +41,7 @@ type CurrentAssignment struct {
 // ValueVersion is the version that every value begins with.
 const ValueVersion = 0
 
-// Encode implements Value, in the schema of consumer groups.
+// Encode implements RecordValue, using the record schema of consumer groups.
 func (v Epoch) Encode() []byte {
 	b := kbin.AppendInt16(nil, ValueVersion)
 	b = kbin.AppendInt32(b, v.Epoch)
@@ -51,7 +51,7 @@ func (v Epoch) Encode() []byte {
 	return AppendTag(b, kbin.AppendInt64(nil, int64(v.Hash)))
 }
 
-// Encode implements Value, in the schema of consumer groups.
+// Encode implements RecordValue, using the record schema of consumer groups.
 func (v Target) Encode() []byte {
 	b := kbin.AppendInt16(nil, ValueVersion)
 	b = kbin.AppendInt32(b, v.Epoch)
@@ -61,7 +61,7 @@ func (v Target) Encode() []byte {
 	return AppendTag(b, kbin.AppendInt64(nil, v.At.UnixMilli()))
 }
 
-// Encode implements Value, in the schema of consumer groups.
+// Encode implements RecordValue, using the record schema of consumer groups.
 func (v TargetMember) Encode() []byte {
 	b := kbin.AppendInt16(nil, ValueVersion)
 	b = kbin.AppendCompactArrayLen(b, len(v.Partitions))
@@ -73,7 +73,7 @@ func (v TargetMember) Encode() []byte {
 	return AppendTag(b, nil)
 }
 
-// Encode implements Value, in the schema of consumer groups.
+// Encode implements RecordValue, using the record schema of consumer groups.
 func (v CurrentAssignment) Encode() []byte {
 	b := kbin.AppendInt16(nil, ValueVersion)
 	b = kbin.AppendInt32(b, v.Epoch)
@@ -121,7 +121,7 @@ func (r *Reader) TargetMember() TargetMember {
 	return v
 }
 
-// CurrentAssignment reads what Current.Encode wrote after the version.
+// CurrentAssignment decodes the output of CurrentAssignment.Encode, after its version prefix.
 func (r *Reader) CurrentAssignment() CurrentAssignment {
 	v := CurrentAssignment{Epoch: r.Int32(), Previous: r.Int32(), State: MemberState(r.Int8())}
 	if v.State < Stable || v.State > Unreleased {
@@ -132,8 +132,8 @@ func (r *Reader) CurrentAssignment() CurrentAssignment {
 	return v
 }
 
-// PartitionEpochs reads partitions with the epochs that they were assigned at; those without one,
-// as Apache Kafka wrote them before 4.3, get memberEpoch.
+// PartitionEpochs decodes partitions and the epochs at which they were assigned. Records from Apache Kafka before 4.3 have no
+// such epochs, so their partitions get memberEpoch.
 func (r *Reader) PartitionEpochs(memberEpoch int32) PartitionEpochs {
 	h := PartitionEpochs{}
 	for range r.Array() {
@@ -181,7 +181,7 @@ func (r *Reader) int32sOf(n int) []int32 {
 	return list
 }
 
-// Array reads the length of an array, no more than the bytes that are left.
+// Array reads an array's length, which may not exceed the number of remaining bytes.
 func (r *Reader) Array() int {
 	n := r.nullableArray()
 	if n < 0 {
@@ -213,7 +213,7 @@ func (r *Reader) Tags(zero func(*Reader)) {
 	}
 }
 
-// AppendTag appends a tagged field section with zero as the content of tag 0, or an empty section for nil.
+// AppendTag appends a tagged-field section whose tag 0 holds the given bytes. If they are nil, the section is empty.
 func AppendTag(b, zero []byte) []byte {
 	if zero == nil {
 		return append(b, 0)

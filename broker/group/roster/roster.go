@@ -45,8 +45,7 @@ type Roster[M MemberPointer] struct {
 
 	// Instances has the ids of static members by their instance ids.
 	Instances map[string]string
-	// Holders has the member that holds each partition, also one that it is giving
-	// up. It has no meaning in a share group.
+	// Holders maps each partition to the member that owns it or is still revoking it. It is meaningless in a share group.
 	Holders map[cluster.TopicID]map[int32]string
 
 	// State that is lost on unload.
@@ -217,9 +216,8 @@ func (r *Roster[M]) BumpEpoch(put PutRecord, always bool, topics Topics, names i
 	return true
 }
 
-// TargetDue reports whether the group is in a newer epoch than its target assignment,
-// and that assignment is at least interval old. A time in the future does not delay the
-// next one, since it comes from a clock that was ahead.
+// TargetDue reports whether a new target assignment must be computed: the group epoch is ahead of it, and it is at least
+// interval old. A timestamp in the future counts as old enough, since it comes from a clock that was ahead.
 func (r *Roster[M]) TargetDue(now time.Time, interval time.Duration) bool {
 	return r.Target.Epoch < r.Epoch && (r.Target.At.IsZero() || now.Before(r.Target.At) || !now.Before(r.Target.At.Add(interval)))
 }

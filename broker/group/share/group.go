@@ -160,7 +160,7 @@ func (g *Group) CheckOffsetDelete() error {
 // Subscribed reports whether a member reads the topic.
 func (g *Group) Subscribed(topic string) bool { return g.readers[topic] > 0 }
 
-// Expiry says that nothing expires.
+// Expiry implements group.OffsetRules. It returns false, because nothing in a share group expires.
 func (g *Group) Expiry() (group.Expiry, bool) { return group.Expiry{}, false }
 
 // Description is a group as ShareGroupDescribe shows it.

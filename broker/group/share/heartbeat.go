@@ -104,8 +104,8 @@ func (v memberValue) updatedBy(req HeartbeatRequest) memberValue {
 	return v
 }
 
-// reconcile gives a member its target, less the topics that it no longer reads. It
-// reports whether the member's partitions changed.
+// reconcile assigns a member its target partitions, except those of topics that it no longer subscribes to. It reports whether
+// the member's partitions changed.
 func (e *event) reconcile(m *member) bool {
 	next := roster.CurrentAssignment{Epoch: e.Target.Epoch, Previous: m.Epoch, Assigned: roster.PartitionEpochs{}}
 	if next.Epoch == m.Epoch {
@@ -128,9 +128,9 @@ func (e *event) reconcile(m *member) bool {
 // Assignor is the name of the only assignor.
 const Assignor = "simple"
 
-// assign computes the target assignments of the given members (S1, S2). For each topic it pairs
-// subscribers and partitions round robin, until each has one of the other. A topic begins where the
-// previous one ended, so that the spare partitions go to different members.
+// assign computes the members' target assignments (S1, S2). For each topic, it pairs subscribers with partitions round robin
+// until every subscriber has a partition and every partition has a subscriber. The rotation continues across topics, so extra
+// partitions go to different members.
 func (e *event) assign(ids []string) []roster.Assignment {
 	targets := make([]roster.Assignment, len(ids))
 	subscribers := map[string][]roster.Assignment{}

@@ -41,7 +41,7 @@ func (v memberValue) Encode() []byte {
 	return roster.AppendTag(roster.AppendStrings(b, v.topics), nil)
 }
 
-// The roster's values that have another schema in a share group.
+// Record values of package roster that share groups encode with their own schema.
 type (
 	epochValue   roster.Epoch
 	currentValue roster.CurrentAssignment

@@ -31,7 +31,7 @@ type TaskOffset struct {
 // candidate is a member as the assignor sees it.
 type candidate struct {
 	process string
-	// zones are the member's values of the client tags that standbys are spread over.
+	// zones holds the member's client tags for rack-aware placement of standby tasks.
 	zones    []KeyValue
 	previous Assignment
 	// offsets lists the tasks for which the member has state on disk.
@@ -176,12 +176,12 @@ func (s *memberPlan) addActiveTask(t Task) {
 	s.host.tasks++
 }
 
-// spreadActiveTasks gives each member an equal share of a subtopology's active tasks, and some one more.
+// spreadActiveTasks divides a subtopology's active tasks among the members, so that their counts differ by at most one.
 func (p *assignmentPlan) spreadActiveTasks(w subtopologyTasks) {
 	share, extras := int(w.tasks)/len(p.members), int(w.tasks)%len(p.members)
 	room := func(n int) bool { return n < share || n == share && extras > 0 }
 	fits := func(s *memberPlan) bool { return room(s.has[w.subtopology]) }
-	// An owner with too many tasks gives up those that another member has state of.
+	// A member with too many tasks gives up those for which another member has local state.
 	var open, wanted []Task
 	for partition := range w.tasks {
 		t := Task{w.subtopology, partition}
@@ -211,8 +211,8 @@ func (p *assignmentPlan) spreadActiveTasks(w subtopologyTasks) {
 	}
 }
 
-// balanceActiveTasks moves active tasks until the members' totals differ by at most one. The fuller member
-// always has more of some subtopology, so each subtopology stays spread.
+// balanceActiveTasks moves active tasks until the members' totals differ by at most one. Subtopologies stay evenly spread,
+// because a member with more tasks in total always has a surplus in some subtopology.
 func (p *assignmentPlan) balanceActiveTasks() {
 	for {
 		from, to := slices.MaxFunc(p.members, compareLoad), slices.MinFunc(p.members, compareLoad)
@@ -233,7 +233,7 @@ func (p *assignmentPlan) balanceActiveTasks() {
 	}
 }
 
-// addStandbys gives each stateful task its standbys, as far as there are other processes.
+// addStandbys assigns the standby replicas of each stateful task, limited by the number of other processes.
 func (p *assignmentPlan) addStandbys(work []subtopologyTasks, standbys int) {
 	holders := map[Task][]*memberPlan{}
 	for _, s := range p.members {

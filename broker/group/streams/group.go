@@ -249,5 +249,5 @@ func (g *Group) CheckOffsetDelete() error { return nil }
 // Subscribed reports whether the group has members, and its topology reads the topic.
 func (g *Group) Subscribed(topic string) bool { return !g.Empty() && !g.inputs[topic].IsZero() }
 
-// Expiry makes each offset's retention count from its commit.
+// Expiry implements group.OffsetRules. Each offset's retention period starts when it is committed.
 func (g *Group) Expiry() (group.Expiry, bool) { return group.Expiry{}, true }

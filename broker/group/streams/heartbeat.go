@@ -122,7 +122,7 @@ func (e *event) heartbeat(req Request) (Response, error) {
 	return resp, nil
 }
 
-// checkTasks refuses tasks that the topology lacks, unless the member has yet to give them up.
+// checkTasks rejects reported tasks that are not in the topology, unless the member still has to revoke them.
 func (e *event) checkTasks(m *member, owned *Assignment) error {
 	if owned == nil || e.topology == nil {
 		return nil
@@ -139,8 +139,7 @@ func (e *event) checkTasks(m *member, owned *Assignment) error {
 	return nil
 }
 
-// setOrCheckTopology stores the topology of the first member. Later members must have the same, or one of
-// an older epoch.
+// setOrCheckTopology stores the first member's topology. Later members must send the same topology or an older epoch.
 func (e *event) setOrCheckTopology(t *Topology) error {
 	switch {
 	case t == nil:
@@ -235,8 +234,8 @@ func (e *event) statuses(m *member) (list []Status) {
 	return list
 }
 
-// updateEndpoints lists the partitions behind each endpoint. Their epoch is a hash of the list, so it
-// means the same to the next coordinator.
+// updateEndpoints rebuilds the list of partitions that each interactive-query endpoint serves. The endpoint epoch is a hash of
+// that list, so it stays valid when the coordinator changes.
 func (e *event) updateEndpoints() {
 	if e.endpoints != nil {
 		return

@@ -52,7 +52,7 @@ func (n *subtopologyIDs) subtopology(id topicID) string {
 	return n.list[binary.BigEndian.Uint32(id[1:])-1]
 }
 
-// partitions converts tasks for the roster. Unknown subtopologies share an id that no member holds.
+// partitions converts tasks to partitions of synthetic topics. All unknown subtopologies map to one id that no member holds.
 func (n *subtopologyIDs) partitions(a Assignment) roster.Assignment {
 	out := roster.Assignment{}
 	for r, tasks := range map[role][]Task{active: a.Active, standby: a.Standby} {

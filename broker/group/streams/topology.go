@@ -28,7 +28,7 @@ type Topology struct {
 	Subtopologies []Subtopology
 }
 
-// Subtopology is a part of a topology. It has one task for each partition of its widest input.
+// Subtopology is a part of a topology. Its task count is the largest partition count among its input topics.
 type Subtopology struct {
 	ID string
 	// Sources are the inputs that the user creates, and Repartitions those that the broker creates.
@@ -40,7 +40,7 @@ type Subtopology struct {
 	Copartitions []Copartition
 }
 
-// InternalTopic is a repartition or changelog topic. A count of 0 is left to the broker.
+// InternalTopic is a repartition or changelog topic. If Partitions or Replication is 0, the broker chooses the value.
 type InternalTopic struct {
 	Name        string
 	Partitions  int32
@@ -118,8 +118,8 @@ func (t Topology) check() error {
 	return nil
 }
 
-// checkPerTaskCost refuses long ids and repeated inputs, which multiply the work for each task. Kafka Streams sends
-// none. It is separate from check, because a stored topology must still load.
+// checkPerTaskCost rejects long subtopology ids and duplicate inputs, which add work for every task and which Kafka Streams
+// never sends. It is separate from check so that an already stored topology still loads.
 func (t Topology) checkPerTaskCost() error {
 	read := map[string]bool{}
 	for _, s := range t.Subtopologies {
@@ -247,8 +247,9 @@ func (t Topology) withInternalTopics(l layout, existing func(topic string) int32
 	return l
 }
 
-// repartitionCounts gives each repartition topic without a fixed count that of its writer's
-// widest input. The order of decisions is Kafka's, so that topics which it created fit.
+// repartitionCounts returns the partition counts of the repartition topics. A topic without a fixed count gets the largest
+// count among the inputs of the subtopology that writes it. Kafka's order is followed, so topics that Kafka created still
+// match.
 func (t Topology) repartitionCounts(existing func(topic string) int32) map[string]int32 {
 	counts := map[string]int32{}
 	for _, s := range t.Subtopologies {
@@ -280,8 +281,8 @@ func (t Topology) repartitionCounts(existing func(topic string) int32) map[strin
 	return counts
 }
 
-// copartition gives the repartition topics of c one count in decided: that of the sources and
-// the fixed topics, or else their largest. It returns why that is impossible, or "".
+// copartition stores one common partition count for c's repartition topics in decided. It uses the count of the source and
+// fixed-size topics if there are any, and otherwise the largest count. It returns the reason for a conflict, or "".
 func (s Subtopology) copartition(c Copartition, count func(topic string) int32, decided map[string]int32) string {
 	fixed, widest := map[string]int32{}, int32(0)
 	for _, i := range c.Sources {

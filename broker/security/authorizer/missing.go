@@ -38,7 +38,7 @@ type denialCounts struct {
 }
 
 func (m *denialCounts) add(q Question) {
-	// A client chooses these names, and an ACL suggested from them would act as a wildcard.
+	// Skip these client-chosen names, because an ACL suggested for them would act as a wildcard.
 	if q.Name == access.Wildcard || q.Name == "" || q.Principal == anyUser {
 		return
 	}

@@ -112,7 +112,7 @@ func (r *Rules) Decide(q Question) Decision {
 	return d
 }
 
-// patterns yields a filter for each pattern that can cover the question's resource.
+// patterns yields an ACL filter for each resource pattern that can match q's resource.
 func (r *Rules) patterns(q Question) iter.Seq[access.Filter] {
 	return func(yield func(access.Filter) bool) {
 		of := func(pattern access.PatternType, name string) bool {

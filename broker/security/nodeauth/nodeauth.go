@@ -31,7 +31,7 @@ type Logins interface {
 
 // Config configures an Auth.
 type Config struct {
-	// Broker's ports and hosts are read once the node connects to others.
+	// Broker's is the node's configuration. Its hosts and ports are not read until the node connects to other nodes.
 	Broker *config.Broker
 	// Keys returns the key store of a listener, or nil if it has no TLS.
 	Keys   func(listener string) *keystore.Store

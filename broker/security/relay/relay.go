@@ -102,7 +102,7 @@ func (r *Relay) Dial(ctx context.Context, c Client, address string) (net.Conn, e
 	}
 	var found *image.Broker
 	for _, b := range r.cfg.Image().Brokers() {
-		// A broker that was replaced keeps its address until it is unregistered.
+		// Prefer an unfenced broker: a replaced broker keeps the same address until it is unregistered.
 		if addressOf(b, c.Listener) == address && (found == nil || found.Fenced) {
 			found = b
 		}
@@ -153,15 +153,15 @@ func (r *Relay) accept(nc net.Conn, _ peer.Identity) {
 		_ = nc.Close()
 		return
 	}
-	// The handshake reply precedes Adopt, after which only the server may write. A full server
-	// hangs up, as it does on a client.
+	// Send the handshake reply before Adopt, after which only the server may write. At the connection limit, the connection is
+	// simply closed, as a client's would be.
 	if peer.Send(nc, handshakeReply{}) != nil || nc.SetDeadline(time.Time{}) != nil || r.cfg.Adopt(nc, c.Listener, c.Principal, c.Remote) != nil {
 		_ = nc.Close()
 	}
 }
 
-// checkClient keeps a node with laxer settings from opening this broker to more clients than its
-// own listener admits.
+// checkClient refuses a relayed client that this broker's own listener would not admit, in case the relaying node has laxer
+// settings.
 func (r *Relay) checkClient(c Client) error {
 	b := r.cfg.Broker
 	switch {

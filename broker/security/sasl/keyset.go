@@ -111,8 +111,8 @@ func (k *keySet) refreshLoop(ctx context.Context, report func(error)) {
 // errNoKeys reports an empty key set, which is how a provider revokes all its keys.
 var errNoKeys = errors.New("the key set is empty")
 
-// nextKeys returns the keys to use after an answer of the provider, also with an error.
-// A key that the answer lists in a form that does not parse keeps its old value.
+// nextKeys parses the provider's JWKS response and returns the keys to use, which are valid even if it also returns an error. A
+// listed key that fails to parse keeps its old value.
 func nextKeys(old jwk.Set, answer []byte) (jwk.Set, error) {
 	var set struct {
 		Keys []json.RawMessage `json:"keys"`

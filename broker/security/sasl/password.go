@@ -11,7 +11,7 @@ import (
 	"strandline/metadata/config"
 )
 
-// Login is a password or a token that was accepted without a connection.
+// Login is the result of a successful password or token check outside a Kafka connection.
 type Login struct {
 	Principal string
 	Listener  string // the listener that accepts the credentials

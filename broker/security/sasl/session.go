@@ -90,7 +90,7 @@ func (s *Session) Handshake(ctx context.Context, name string) error {
 		s.mechanism = m
 	}
 	s.state, s.next = AwaitsToken, m.start(false)
-	if m != s.mechanism { // as in Kafka, the first token gets the error
+	if m != s.mechanism { // as in Kafka, a changed mechanism fails at the first token, not at the handshake
 		s.next = func(context.Context, []byte) ([]byte, identity, error) {
 			return nil, identity{}, publicError("a re-authentication must keep the mechanism")
 		}

@@ -15,7 +15,7 @@ type Users struct {
 	DecoySeed, ClusterID string
 }
 
-// SetUsers names the source of SCRAM users. There are none until then.
+// SetUsers sets the function that returns the current SCRAM users. Until it is called, there are no users.
 func (s *Service) SetUsers(current func() Users) { s.source.Store(&current) }
 
 func (s *Service) users() Users {

@@ -205,7 +205,8 @@ func (c CompactionSegment) emptyBatchCleanupDue(now time.Time, l CompactionLimit
 	return n > 0 && float64(n*emptyBatchBytes) >= l.rewriteThreshold()*float64(c.Bytes) && now.UnixMilli()-c.Counts.FilteredAt >= every.Milliseconds()
 }
 
-// removableShare is the share of the records that are dead, tombstones or markers.
+// removableShare is the fraction of the segment's records that are superseded or otherwise dead, tombstones or transaction
+// markers.
 func (c CompactionSegment) removableShare() float64 {
 	all := c.Counts.Records + c.Counts.Markers
 	if all == 0 {
@@ -240,9 +241,8 @@ func (s CompactionState) cleanThrough(run SegmentRun) cluster.Offset {
 // SegmentRun is a run of adjacent segments that one rewrite joins.
 type SegmentRun struct {
 	First, Next cluster.Offset // Next is exclusive
-	// Tombstones bounds the tombstones that may get a delete horizon, or be removed after
-	// it. Once the preceding runs are rewritten, earlier segments hold no record that
-	// these tombstones delete.
+	// TombstonesBelow is the offset below which tombstones may be given a delete horizon, or be removed once it has passed.
+	// After the preceding runs are rewritten, earlier segments hold no record that these tombstones delete.
 	TombstonesBelow cluster.Offset
 	// LiveBytes estimates the size after the rewrite.
 	LiveBytes int64
@@ -286,7 +286,7 @@ func PlanRewrites(s CompactionState, l CompactionLimits, bound cluster.Offset) [
 	return groupsToRuns(s, segments, stack)
 }
 
-// groupsToRuns makes runs of the groups that are to be rewritten.
+// groupsToRuns converts the segment groups that need rewriting into SegmentRuns.
 func groupsToRuns(s CompactionState, segments []CompactionSegment, groups []segmentGroup) []SegmentRun {
 	var out []SegmentRun
 	clean := s.Indexed

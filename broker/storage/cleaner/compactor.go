@@ -23,7 +23,7 @@ type Source interface {
 	// Step runs fn while the log cannot move to another directory. changes counts
 	// the log's truncations and resets.
 	Step(fn func(log *locallog.Log) error) (changes int64, err error)
-	// Install puts a rewrite in place, see partition.Partition.InstallRewrite.
+	// Install replaces the source segments with their rewrite; see partition.Partition.InstallRewrite.
 	Install(rw *locallog.Rewrite, removedBelow cluster.Offset) error
 	// LastOfProducers returns each known producer's last write.
 	LastOfProducers() (map[cluster.ProducerID]producerstate.Entry, error)
@@ -107,7 +107,7 @@ func (c *Compactor) MeasureBacklog(src Source, limits CompactionLimits) (Backlog
 	return MeasureBacklog(s, limits), err
 }
 
-// Compact runs a pass where one is due.
+// Compact runs one compaction pass over src, if one is due.
 func (c *Compactor) Compact(ctx context.Context, src Source, limits CompactionLimits) (Result, error) {
 	release, ok := c.Index.Claim(src.TopicPartition())
 	if !ok {
@@ -163,7 +163,7 @@ func (c *Compactor) beginPass(ctx context.Context, src Source, limits Compaction
 	return p, index.Reset(start)
 }
 
-// withLog runs fn with the log that the pass began with.
+// withLog calls fn with the replica's log. It fails if the log was replaced or truncated since the pass began.
 func (p *pass) withLog(fn func(l *locallog.Log) error) error {
 	if err := p.ctx.Err(); err != nil {
 		return err
@@ -397,7 +397,7 @@ func (p *pass) eachBatch(from, to cluster.Offset, fn func(b recordbatch.Batch) e
 	return nil
 }
 
-// loadBatches reads some batches into the pass's buffer; next is where to go on.
+// loadBatches reads the next batches of [from, to) into the pass's buffer, and returns the offset at which to continue.
 func (p *pass) loadBatches(l *locallog.Log, from, to cluster.Offset) (next cluster.Offset, err error) {
 	p.buf = p.buf[:0]
 	if from >= to {

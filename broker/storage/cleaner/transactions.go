@@ -33,13 +33,13 @@ func (a abortedTxns) containsBatch(b recordbatch.Batch) bool {
 	return ok && b.BaseOffset() >= t.First
 }
 
-// endedAt is the transaction whose marker is at an offset.
+// endedAt returns the producer's aborted transaction whose abort marker is at the given offset.
 func (a abortedTxns) endedAt(id cluster.ProducerID, marker cluster.Offset) (producerstate.AbortedTxn, bool) {
 	t, ok := a.endingFrom(id, marker)
 	return t, ok && t.Last == marker
 }
 
-// endingFrom is a producer's first transaction with its marker at or above an offset.
+// endingFrom returns the producer's first aborted transaction whose marker is at or above o.
 func (a abortedTxns) endingFrom(id cluster.ProducerID, o cluster.Offset) (producerstate.AbortedTxn, bool) {
 	txns := a[id]
 	if i := sort.Search(len(txns), func(i int) bool { return txns[i].Last >= o }); i < len(txns) {
@@ -77,7 +77,7 @@ func needsTransactions(s CompactionState) bool {
 	return false
 }
 
-// headersPerStep is how many headers are looked at in one step.
+// headersPerStep is how many batch headers are read in one call of Source.Step.
 const headersPerStep = 1 << 14
 
 // advanceTo moves the tracker to an offset by reading the batch headers of segments that

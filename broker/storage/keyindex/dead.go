@@ -61,7 +61,7 @@ func (p *Partition) DeadCursor(from, to cluster.Offset) *DeadCursor {
 	return d
 }
 
-// Has reports whether the record at an offset is dead.
+// Has reports whether the record at o is dead, meaning that compaction may remove it.
 func (d *DeadCursor) Has(o cluster.Offset) (bool, error) {
 	for d.more && d.err == nil && d.at < o {
 		d.at, d.err, d.more = d.next()

@@ -46,8 +46,7 @@ type FeedStats struct {
 	KeysMax int   // the most keys in one merge
 }
 
-// Feed starts a feed limited to about memoryBytes, or to one batch's keys if they
-// need more.
+// Feed returns a Feed for adding records to the index. It uses about memoryBytes, or more if one batch's keys need it.
 func (p *Partition) Feed(memoryBytes int64) *Feed {
 	slots := max(memoryBytes/tableShare/slotBytes, 1)
 	slots = 1 << (bits.Len64(uint64(slots)) - 1)
@@ -68,8 +67,8 @@ func (f *Feed) BeginSegment(base, next cluster.Offset, bytes int64) {
 	f.changed[base] = struct{}{}
 }
 
-// Add indexes a decided batch. aborted marks a batch of an aborted transaction.
-// Batches below the position are ignored.
+// Add indexes a batch from below the last stable offset. aborted is true if its transaction was aborted. Batches that are
+// already indexed are ignored.
 func (f *Feed) Add(b recordbatch.Batch, aborted bool) error {
 	if b.NextOffset() <= f.position.Offset {
 		return nil
@@ -87,7 +86,7 @@ func (f *Feed) Add(b recordbatch.Batch, aborted bool) error {
 	return nil
 }
 
-// mergeIfFull merges the table into the database unless so many more records fit.
+// mergeIfFull merges the in-memory table into the database if it has no room for the given number of records.
 func (f *Feed) mergeIfFull(records int) error {
 	if f.table.used > 0 && !f.table.roomFor(records) || len(f.dead) >= f.deadMax {
 		return f.merge()

@@ -42,9 +42,8 @@ type Index struct {
 	claimed sync.Map // keyed by cluster.TopicPartition
 }
 
-// Claim reserves a partition's index until release is called. It fails while another
-// claim lasts. A topic's settings may change during a pass, so the local cleaner, the
-// tier's compaction and Drop would otherwise meet in one index.
+// Claim reserves a partition's index until release is called, and fails if it is already reserved. It keeps local
+// compaction, remote compaction and Drop from using one index concurrently when a topic's settings change during a pass.
 func (x *Index) Claim(tp cluster.TopicPartition) (release func(), ok bool) {
 	if _, taken := x.claimed.LoadOrStore(tp, nil); taken {
 		return nil, false
@@ -195,8 +194,8 @@ type meta struct {
 	keys     int64
 }
 
-// metaVersion 0 has the same layout, but its writers removed keys too early (K4). Such
-// an index may lack keys, and is rebuilt.
+// metaVersion is the version of the stored header. Version 0 has the same layout, but its writers removed keys too early
+// (K4), so such an index is rebuilt.
 const metaVersion = 1
 
 func (m meta) encode() []byte {
@@ -227,8 +226,7 @@ func decodeMeta(b []byte) (meta, error) {
 	}, nil
 }
 
-// Open returns the index of a partition; one that is new, or of an older version,
-// is at NoOffset and needs a Reset.
+// Open returns a partition's key index. A new index, or one of an older version, has position NoOffset and must be Reset.
 func (x *Index) Open(tp cluster.TopicPartition) (*Partition, error) {
 	p, err := x.load(tp)
 	if err != nil || p.meta.id == 0 {

@@ -7,14 +7,13 @@ import (
 	"strandline/internal/cluster"
 )
 
-// Object holds the further counts of a segment that is an object in the tier. It is
-// zero for a local segment.
+// Object holds the additional counts of a segment that is stored in the remote tier. It is zero for a local segment.
 type Object struct {
 	ID cluster.SegmentID
 	// First is the offset of the first record, if the segment has records.
 	First cluster.Offset
-	// SupersededFrom is at most the lowest offset that made a record of this segment
-	// dead. It is 0 if no record was superseded.
+	// SupersededFrom is a lower bound on the offsets of the records that superseded records of this segment, or 0 if none
+	// did.
 	SupersededFrom cluster.Offset
 	// TombstoneBytes is the size of the records that Segment.Tombstones counts.
 	TombstoneBytes int64
@@ -24,15 +23,15 @@ type Object struct {
 	NeededMarkers int64
 }
 
-// IndexesRemoteTier reports whether the index was fed from the tier. Such an index says
-// nothing about the local log, whose segments may still hold what the tier has dropped.
+// IndexesRemoteTier reports whether the index was built from remote objects. Such an index does not describe the local log,
+// whose segments may still hold records that remote compaction has removed.
 func (p *Partition) IndexesRemoteTier() bool {
 	return slices.ContainsFunc(p.segments, Segment.isObject)
 }
 
 func (s Segment) isObject() bool { return s.Object.ID != cluster.SegmentID{} }
 
-// Kind says what an Entry stands for.
+// Kind is the type of record or batch that an Entry describes.
 type Kind uint8
 
 // Kinds of entries.
@@ -44,7 +43,7 @@ const (
 	Unreadable      // a batch whose records do not parse; it counts as one live record
 )
 
-// Entry is a record or a batch of an object.
+// Entry describes one record or batch of a remote object, for indexing.
 type Entry struct {
 	Offset cluster.Offset
 	Kind   Kind

@@ -8,22 +8,21 @@ import (
 )
 
 const (
-	// removalKeysMax is how many keys a BeginKeyRemoval holds in memory.
+	// removalKeysMax is how many keys a KeyRemoval holds in memory.
 	removalKeysMax = 1 << 16
 	hashBytes      = 16
 )
 
-// BeginKeyRemoval collects the keys whose tombstones a rewrite drops, and removes them from
-// the index once the rewrite has committed (K4). Keys that exceed its memory spill
-// into lists in the database. It may be abandoned at any time: the next KeyRemoval
-// that spills deletes the abandoned lists unread.
+// KeyRemoval collects the keys whose tombstones a rewrite drops, and removes them from the index once the rewrite has
+// committed (K4). Keys that exceed its memory spill into lists in the database. It may be abandoned at any time: the next
+// KeyRemoval that spills deletes the abandoned lists unread.
 type KeyRemoval struct {
 	p            *Partition
 	hashes       []hash
 	spilledLists uint32
 }
 
-// BeginKeyRemoval begins to collect keys. A partition has one BeginKeyRemoval at a time.
+// BeginKeyRemoval starts collecting keys to remove from the index. A partition may have only one KeyRemoval at a time.
 func (p *Partition) BeginKeyRemoval() *KeyRemoval { return &KeyRemoval{p: p} }
 
 // AddKey adds a key whose latest record is a dropped tombstone.

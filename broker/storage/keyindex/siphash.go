@@ -5,7 +5,7 @@ import (
 	"math/bits"
 )
 
-// hashKey is the secret of an index.
+// hashKey is the random SipHash key of one partition's index.
 type hashKey struct{ k0, k1 uint64 }
 
 // hash is the 128-bit hash of a record key, as two big-endian halves.

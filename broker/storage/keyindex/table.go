@@ -23,8 +23,8 @@ func newSlot(h hash, l latestRecord) slot {
 	return slot{h, l.offset, uint64(l.bytes)<<1 | uint64(boolToInt(l.tombstone))}
 }
 
-// table holds the latest record of each of a number of keys. The highest bits of
-// the hash choose the slot, so the table is nearly sorted.
+// table is an in-memory hash table from a key's hash to its latest record. The highest bits of the hash choose the slot, so
+// the entries are nearly sorted.
 type table struct {
 	slots []slot // the length is a power of two plus slotsSpare
 	shift int    // hash.hi >> shift is a key's home slot

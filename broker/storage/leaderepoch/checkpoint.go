@@ -16,7 +16,7 @@ const checkpointVersion = "0"
 // ErrCorrupt is matched by every error of Parse.
 var ErrCorrupt = errors.New("corrupt leader epoch checkpoint")
 
-// ParseError says where a checkpoint is wrong; the reader adds the file.
+// ParseError gives the line and cause of an error in a leader epoch checkpoint. The caller adds the file name.
 type ParseError struct {
 	// Line counts from 1.
 	Line  int
@@ -40,8 +40,8 @@ func (l *List) Marshal() []byte {
 	return b.Bytes()
 }
 
-// Parse reads what Marshal, or Kafka, wrote. Entries out of order are refused,
-// as is a count that does not fit: the file is rebuilt from the log then.
+// Parse decodes a checkpoint written by Marshal or by Kafka. It rejects unordered entries and a wrong entry count; the
+// caller then rebuilds the file from the log.
 func Parse(data []byte) (*List, error) {
 	lines := strings.Split(strings.TrimRight(string(data), "\n"), "\n")
 	if strings.TrimSpace(lines[0]) != checkpointVersion {

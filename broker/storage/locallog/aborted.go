@@ -53,8 +53,8 @@ func (l *Log) abortedTxnsInRange(s *segmentList, from, to cluster.Offset, check 
 	return txns, nil
 }
 
-// decidedBelow returns where the earliest transaction begins that is open at the end of
-// a sealed segment. It reads the producer snapshot there once, and returns 0 without one.
+// decidedBelow returns the first offset of the earliest transaction that is still open at the end of a sealed segment. It
+// reads the producer snapshot at that end once, and returns 0 if there is no snapshot.
 func (l *Log) decidedBelow(seg *segment.Segment) cluster.Offset {
 	below, known := seg.DecidedBelow()
 	if known {
@@ -128,9 +128,9 @@ func (l *Log) abortedTxnsFromBatches(segs []*segment.Segment, i int) (txns []pro
 	return txns, nil
 }
 
-// dropCompactedTxns corrects the state from a snapshot at an offset. Compaction may have
-// removed a transaction that was open there, with its marker. A replay would leave that
-// one open for ever. A marker stays as long as any batch of its transaction does.
+// dropCompactedTxns removes from m, loaded from the snapshot at the given offset, the open transactions that compaction has
+// since removed together with their markers. Replaying the log would leave them open for ever. Compaction keeps a marker as
+// long as any batch of its transaction remains.
 func (l *Log) dropCompactedTxns(m *producerstate.Manager, at cluster.Offset, segs []*segment.Segment) error {
 	l.mu.Lock()
 	rewritten := l.mu.compaction.durableBelow

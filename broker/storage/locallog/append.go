@@ -117,8 +117,8 @@ func (l *Log) validateAppend(batches []byte) (AppendInfo, error) {
 	return info, nil
 }
 
-// mustRoll decides as Kafka does: by size, by the age that the new timestamps
-// give the segment, by room in the indexes.
+// mustRoll reports whether an append needs a new segment. As in Kafka, it does if the active segment would be too large, is
+// too old by the new batches' timestamps, or has a full index.
 func (l *Log) mustRoll(active *segment.Segment, info AppendInfo, bytes int, s *Settings) bool {
 	if !active.Fits(bytes, info.Last) {
 		return true
@@ -205,8 +205,7 @@ func (l *Log) Roll() (bool, error) {
 	return true, l.roll(l.EndOffset())
 }
 
-// RollIfDue rolls where the active segment has been open for SegmentAge by the
-// clock, idle or not.
+// RollIfDue starts a new segment if the active one has been open for SegmentAge of wall-clock time, even if the log is idle.
 func (l *Log) RollIfDue(now time.Time) (bool, error) {
 	if err := l.checkUsable(); err != nil {
 		return false, err

@@ -34,8 +34,8 @@ type Config struct {
 	Dir string
 	// Partition names the partition in errors and log messages.
 	Partition string
-	// Identity tells the partition from every other, also from an earlier one of
-	// the same name. Files that were written under another identity are not used.
+	// Identity uniquely identifies the partition, even across deletion and re-creation of its topic. Files that were written
+	// under another identity are not used.
 	Identity string
 	Settings Settings
 	// RecoveryPoint is the offset up to which (exclusive) everything is known to
@@ -47,9 +47,8 @@ type Config struct {
 	// CleanStop says that the log was closed with all its records durable. Without
 	// Close(true), its indexes and snapshots may be behind (L11).
 	CleanStop bool
-	// Rewrite says that the log is opened again after it failed in this process:
-	// what is past the recovery point is written once more, since a failed sync
-	// leaves pages that look written and are not.
+	// Rewrite is true if the log is being reopened after a failure in this process. The data past the recovery point is then
+	// written again, because a failed sync leaves pages marked clean that never reached the disk.
 	Rewrite bool
 	// LogStart is the persisted log start offset, or NoOffset.
 	LogStart cluster.Offset
@@ -64,11 +63,10 @@ type Config struct {
 	FolderSync func() error
 	// Producers configures the producer state.
 	Producers producerstate.Config
-	// Handles keeps the files open that are only read; shared between logs of one FS.
-	// Where nil the log has a small one of its own.
+	// Handles caches read-only file handles, and is shared by the logs of one FS. If nil, the log creates a small cache.
 	Handles *disk.HandleCache
-	// Writers closes the active segment's file; shared between the logs of one disk.
-	// Where nil the file stays open from an append until the segment is sealed and synced.
+	// Writers limits how many logs of one disk keep their active segment's file open. If nil, the file stays open from the
+	// first append until the segment is sealed and synced.
 	Writers *Writers
 	// OnSync, if set, is called after Writers has flushed the log, or a sync or a changed file
 	// has taken it offline. It must not block or append.
@@ -102,7 +100,6 @@ type Settings struct {
 	// first unflushed append. Zero disables either limit.
 	FlushMessages int64
 	FlushInterval time.Duration
-	// FileDeleteDelay is how long a removed segment's files keep lying there under
-	// a name that ends in .deleted.
+	// FileDeleteDelay is how long a removed segment's files remain on disk with the .deleted suffix.
 	FileDeleteDelay time.Duration
 }

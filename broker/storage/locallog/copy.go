@@ -19,8 +19,8 @@ type SourceError struct{ Err error }
 func (e *SourceError) Error() string { return "read what is to be copied: " + e.Err.Error() }
 func (e *SourceError) Unwrap() error { return e.Err }
 
-// BeginCopy makes dst an empty log that can take this log's local records, with
-// the epochs and the producer state of that offset.
+// BeginCopy resets dst to an empty log that starts where this log's local records do, with the leader epochs and producer
+// state at that offset.
 func (l *Log) BeginCopy(dst *Log) error {
 	dst.purges.Store(l.purges.Load())
 	s := l.segments.Load()
@@ -34,9 +34,8 @@ func (l *Log) BeginCopy(dst *Log) error {
 	return dst.Reset(base, epochs.Entries(), producers.Snapshot())
 }
 
-// CopyNextBatches appends the next batches to dst, about maxBytes, and returns how many
-// bytes; 0 where dst has everything. dst seals its segments where this log did.
-// It fails with ErrSourceChanged where this log does not reach dst's end any more.
+// CopyNextBatches appends about maxBytes of batches to dst and returns their size, or 0 if dst has caught up. dst rolls its
+// segments at the same offsets as this log. It returns ErrSourceChanged if this log no longer contains dst's end offset.
 func (l *Log) CopyNextBatches(dst *Log, maxBytes int) (int64, error) {
 	from := dst.EndOffset()
 	if from == l.EndOffset() {

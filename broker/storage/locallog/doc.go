@@ -56,7 +56,7 @@
 //   - L10 The file SyncMarkName exists from before a sync of records until that sync
 //     has succeeded. An Open that finds it writes the records past the recovery point
 //     again, so that the next sync carries them to the disk.
-//   - L11 Open compares indexes and snapshots with the stamp at the end of each
+//   - L11 Open compares indexes and snapshots with the trailer at the end of each
 //     snapshot, and the leader epochs with the batches at their bounds. A file that
 //     differs is rebuilt from the batches.
 //   - L12 A log holds a file open for writing only from an append until Writers closes it.

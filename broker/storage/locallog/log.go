@@ -27,7 +27,7 @@ type Log struct {
 	recent     *RecentWrites
 	settings   atomic.Pointer[Settings]
 
-	// missing holds the gaps that Open found.
+	// missing holds the offset gaps between segments that Open found.
 	missing []MissingRange
 	// segments is replaced as a whole, so that readers need no lock.
 	segments atomic.Pointer[segmentList]
@@ -69,8 +69,8 @@ type Log struct {
 	// syncMarked says that the file SyncMarkName exists. The sync lock guards it.
 	syncMarked bool
 
-	// purges counts the rewrites that removed a tombstone or marker. A copy holds its
-	// source's count as of BeginCopy.
+	// purges counts the rewrites that removed a tombstone or marker. In the destination log of a copy, it holds the source
+	// log's count at the time of BeginCopy.
 	purges atomic.Int64
 
 	// txnRebuildMu is held while a transaction index is rebuilt.
@@ -210,8 +210,7 @@ func (l *Log) fail(doing string, cause error) error {
 	return l.Err()
 }
 
-// isNoSpace reports whether a write was refused for want of room, and that nothing else
-// is wrong with the file.
+// isNoSpace reports whether a write failed only because the disk is full.
 func isNoSpace(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
@@ -277,8 +276,8 @@ func NewRecentWrites(windowBytes int64) *RecentWrites {
 	return &RecentWrites{windowBytes: windowBytes}
 }
 
-// add counts bytes written and returns the count before.
+// add adds n to the total of written bytes and returns the previous total.
 func (r *RecentWrites) add(n int) int64 { return r.total.Add(int64(n)) - int64(n) }
 
-// windowStart returns the byte count after which written data counts as resident.
+// windowStart returns the total of written bytes after which data is assumed to be still in the page cache.
 func (r *RecentWrites) windowStart() int64 { return r.total.Load() - r.windowBytes }

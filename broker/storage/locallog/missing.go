@@ -49,9 +49,9 @@ func (l *Log) checkEnd(start, end cluster.Offset) error {
 	}
 }
 
-// ChangedRange returns the offsets from the first to the last segment of a closed log whose
-// file has lost batches. Both are NoOffset if none has. Below needed, only a file with
-// wrong bytes counts.
+// ChangedRange returns the offset range from the first to the last segment of a closed log whose file has lost batches. Both
+// ends are NoOffset if there is no such segment. Below the offset needed, a segment counts only if its file holds different
+// bytes.
 func (l *Log) ChangedRange(needed cluster.Offset) (MissingRange, error) {
 	lost := MissingRange{cluster.NoOffset, cluster.NoOffset}
 	for _, s := range slices.Backward(l.segments.Load().list) {
@@ -66,7 +66,7 @@ func (l *Log) ChangedRange(needed cluster.Offset) (MissingRange, error) {
 	return lost, nil
 }
 
-// CheckFiles looks at the file of every segment. A changed one takes the log offline.
+// CheckFiles verifies that no segment file was changed by another process, and takes the log offline if one was.
 func (l *Log) CheckFiles() error {
 	return l.withCurrentSegments(func(s *segmentList) error {
 		for _, seg := range s.list {

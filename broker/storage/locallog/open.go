@@ -258,9 +258,8 @@ func (l *Log) setBounds() error {
 	return l.syncEpochs(end)
 }
 
-// Close closes the log; with clean it first flushes, writes the producer
-// snapshot and the indexes, so that the next Open may be told CleanStop. Its
-// error means that the stop was not clean. Idempotent.
+// Close closes the log. If clean is true, it first flushes and writes the producer snapshot and indexes, so that the next
+// Open may set CleanStop. An error means that the close was not clean. Close is idempotent.
 func (l *Log) Close(clean bool) error {
 	if l.closed.Load() {
 		return l.closeErr

@@ -15,8 +15,8 @@ type PrefixRewrite struct {
 	producers *producerstate.Manager // for the transaction indexes
 }
 
-// BeginPrefix begins the segments from first up to the first local one. It fails with
-// ErrSourceChanged if that one does not begin at next.
+// BeginPrefix starts writing segments for [first, next), to be added before the first local segment. It returns
+// ErrSourceChanged if that segment does not start at next.
 func (l *Log) BeginPrefix(first, next cluster.Offset) (*PrefixRewrite, error) {
 	if err := l.checkUsable(); err != nil {
 		return nil, err

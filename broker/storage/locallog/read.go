@@ -29,7 +29,7 @@ type Slice struct {
 	Aborted []producerstate.AbortedTxn
 }
 
-// Release gives back the regions.
+// Release releases the slice's file regions.
 func (s *Slice) Release() {
 	for _, r := range s.Regions {
 		r.Release()
@@ -37,10 +37,9 @@ func (s *Slice) Release() {
 	s.Regions, s.Bytes = nil, 0
 }
 
-// Read returns whole batches from the one that holds or follows from, all of them
-// below bound (exclusive: high watermark, last stable or end offset), of at most
-// maxBytes together, or one batch of any size where minOne. An offset at or past
-// the bound and not past the end gives an empty slice.
+// Read returns whole batches below the exclusive bound, starting with the batch that contains or follows from. They total at
+// most maxBytes, except that with minOne the first batch is returned whatever its size. If from lies between bound and the
+// log end offset, the slice is empty.
 func (l *Log) Read(from, bound cluster.Offset, maxBytes int, minOne bool) (Slice, error) {
 	return l.read(from, segment.Limits{Bound: bound, MaxBytes: int64(maxBytes), MinOne: minOne}, false)
 }
@@ -125,7 +124,7 @@ func (l *Log) checkInRange(o cluster.Offset, s *segmentList) error {
 	return nil
 }
 
-// readFrom goes from segment to segment while there is room.
+// readFrom adds batches from consecutive segments to slice until it reaches the limits.
 func (l *Log) readFrom(s *segmentList, lim segment.Limits, slice *Slice) error {
 	since := l.recent.windowStart()
 	for i := s.indexOf(slice.NextOffset); i < len(s.list) && len(slice.Regions) < regionsMax; i++ {
@@ -169,8 +168,8 @@ type BatchInfo struct {
 	MaxTimestamp int64
 }
 
-// FindBatch tells where the first batch lies that holds or follows o.
-// ErrOffsetOutOfRange at the end offset, or above.
+// FindBatch locates the first batch that contains or follows o. It returns ErrOffsetOutOfRange at or above the log end
+// offset.
 func (l *Log) FindBatch(o cluster.Offset) (BatchInfo, error) {
 	var out BatchInfo
 	err := l.withCurrentSegments(func(s *segmentList) error {

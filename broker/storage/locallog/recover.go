@@ -13,9 +13,8 @@ import (
 	"strandline/internal/disk"
 )
 
-// loadSegments opens the segments, and recovers those that need it: after an unclean
-// stop the ones that reach past the recovery point, else only those whose
-// indexes do not fit.
+// loadSegments opens the segments. It recovers those whose indexes are inconsistent and, after an unclean shutdown, those
+// that extend past the recovery point.
 func (l *Log) loadSegments(bases []cluster.Offset) (err error) {
 	var segs []*segment.Segment
 	defer func() {
@@ -92,9 +91,8 @@ func (l *Log) trimEpochsToScan(bases []cluster.Offset) {
 	l.lastEpoch = latestEpochOf(&l.mu.epochs)
 }
 
-// mustScan reports whether the unclean stop may have torn bases[i]: its data, where
-// it reaches past the recovery point, or its indexes, where it ends there and
-// nothing tells that they were synced (L7).
+// mustScan reports whether an unclean shutdown may have left the segment at bases[i] partly written. That is so if it
+// extends past the recovery point, or if it ends there and nothing proves that its indexes were synced (L7).
 func (l *Log) mustScan(bases []cluster.Offset, i int) bool {
 	if l.config.CleanStop {
 		return false
@@ -171,8 +169,8 @@ func (l *Log) recoverSegment(bases []cluster.Offset, i int, segs []*segment.Segm
 	return s, false, nil
 }
 
-// mayDeferSync reports whether a recovered segment may wait for the next sync: it
-// lies past the recovery point, and few enough wait already.
+// mayDeferSync reports whether syncing a recovered segment can be left to the next flush: it lies past the recovery point,
+// and the limit on unsynced segments is not reached.
 func (l *Log) mayDeferSync(next cluster.Offset, last bool) bool {
 	return last || next > l.durableBelow() && len(l.mu.unsynced) < unsyncedSegmentsMax
 }
@@ -192,7 +190,7 @@ func (l *Log) sealRecovered(s *segment.Segment, next cluster.Offset, synced bool
 	return nil
 }
 
-// removeSegmentsAfterTornWrite removes segments that follow a torn end, from the last.
+// removeSegmentsAfterTornWrite removes the segments that follow a partly written one, newest first.
 func (l *Log) removeSegmentsAfterTornWrite(bases []cluster.Offset, end cluster.Offset) error {
 	l.logger().Warn("segments after the torn end are removed", "end", end, "segments", len(bases), "first", bases[0])
 	return RemoveFrom(l.config.FS, l.config.Dir, bases[0])
@@ -209,7 +207,7 @@ func RemoveFrom(fs disk.FS, dir string, base cluster.Offset) error {
 		if !ok || suffix != segment.LogSuffix || o < base {
 			continue
 		}
-		// The log goes first: an index alone is a leftover that Open removes.
+		// Remove the .log file first: after a crash, Open deletes any index that has no .log file.
 		for _, suffix := range []string{segment.LogSuffix, segment.IndexSuffix, segment.TimeIndexSuffix, segment.TxnIndexSuffix} {
 			if err := fs.Remove(path.Join(dir, segment.Name(o, suffix))); err != nil && !errors.Is(err, os.ErrNotExist) {
 				return err

@@ -7,9 +7,9 @@ import (
 	"strandline/internal/cluster"
 )
 
-// AppendReplicated appends whole batches of another replica's log, with one write for
-// each segment that they reach. It begins and dates its segments by that log's boundaries.
-// It reports whether it sealed a segment. After an error the log may hold a prefix of the batches.
+// AppendReplicated appends whole batches fetched from another replica, with one write per segment. boundaries gives the base
+// offsets and ages of that replica's segments, which this log adopts. It reports whether it sealed a segment. After an error
+// the log may hold a prefix of the batches.
 func (l *Log) AppendReplicated(batches []byte, boundaries ...Boundary) (rolled bool, err error) {
 	l.dropEmptyEpoch()
 	var source *Boundary // the source segment of the next batch

@@ -16,11 +16,9 @@ import (
 	"strandline/internal/disk"
 )
 
-// Rewrite is a run of adjacent sealed segments that is being rewritten, with
-// some of its batches, and those perhaps with fewer records. It is invisible
-// before Publish. One goroutine at a time calls its methods, in this order:
-// Append and AddAborted, Prepare, Publish, Finish. Abort cancels it until Prepare
-// has succeeded.
+// Rewrite replaces a run of adjacent sealed segments with new ones that hold a subset of their records. Readers see no
+// change before Publish. One goroutine at a time calls its methods, in this order: Append and AddAborted, Prepare, Publish,
+// Finish. Abort cancels it until Prepare has succeeded.
 //
 // Prepare and Finish wait for the disk; Publish does not, and is for the log's
 // writer. From the beginning of Prepare to the end of Finish the owner must not
@@ -53,9 +51,8 @@ type Rewrite struct {
 // replacedSuffix marks the file that lists the range that a rewrite replaces.
 const replacedSuffix = ".replaced"
 
-// BeginRewrite begins to rewrite the sealed segments from the one with the base
-// first to the one that ends at next, all of which must be flushed. It fails with
-// ErrSourceChanged where there is no such run, or not any more.
+// BeginRewrite starts a rewrite of the sealed, flushed segments that cover exactly [first, next). It returns
+// ErrSourceChanged if the log has no such segments.
 func (l *Log) BeginRewrite(first, next cluster.Offset) (*Rewrite, error) {
 	if err := l.checkUsable(); err != nil {
 		return nil, err
@@ -378,7 +375,7 @@ func (rw *Rewrite) Abort() error {
 	return errors.Join(errs...)
 }
 
-// Segments describes the new segments; after Publish.
+// Segments describes the new segments. Call it only after Publish.
 func (rw *Rewrite) Segments() []SegmentInfo {
 	var out []SegmentInfo
 	for _, s := range rw.log.Segments() {

@@ -10,8 +10,8 @@ import (
 	"strandline/internal/disk"
 )
 
-// SealedView holds a sealed segment open, with all that an archive needs. The
-// file stays readable until Release, whatever happens to the log.
+// SealedView holds a sealed segment open, with the indexes and state needed to upload it. The file stays readable until
+// Release, even if the segment is removed.
 type SealedView struct {
 	SegmentInfo
 	// Handle is the .log file; the view holds one reference.

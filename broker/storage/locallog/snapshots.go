@@ -21,8 +21,7 @@ func (l *Log) snapshotName(o cluster.Offset) string {
 // may use it, to validate batches; Append updates it.
 func (l *Log) Producers() *producerstate.Manager { return l.producers }
 
-// writeSnapshot makes data, the producer state at o, durable.
-// ending is the segment that ends there, or nil.
+// writeSnapshot durably writes data as the producer snapshot at offset o. ending is the segment that ends at o, or nil.
 func (l *Log) writeSnapshot(o cluster.Offset, data []byte, ending *segment.Segment) error {
 	if err := disk.WriteFileAtomic(l.config.FS, l.snapshotName(o), l.snapshotWithStamp(data, o, ending)); err != nil {
 		return err

@@ -10,7 +10,7 @@ import (
 	"strandline/internal/disk"
 )
 
-// Span holds the batches of a range of offsets open, whichever segments they are in.
+// Span gives access to the batches of an offset range, which may cross segments. It keeps their files open until released.
 type Span struct {
 	Slice
 	EndState
@@ -31,8 +31,8 @@ func (l *Log) stateAt(end cluster.Offset, segs []*segment.Segment) (EndState, er
 	return EndState{l.Epochs().Range(cluster.NoOffset, end).Entries(), producers.Snapshot(), firstOpenTxnOffset(producers, end) < end}, nil
 }
 
-// OpenSpan returns what the log's files have of [from, to), also below the log start offset.
-// The caller releases the span.
+// OpenSpan opens the batches in [from, to) that are still on disk, even those below the log start offset. The caller must
+// release the span.
 func (l *Log) OpenSpan(from, to cluster.Offset) (*Span, error) {
 	v := &Span{}
 	err := l.withCurrentSegments(func(s *segmentList) (err error) {

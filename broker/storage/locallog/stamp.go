@@ -14,9 +14,8 @@ import (
 	"strandline/internal/disk"
 )
 
-// snapshotStamp ends each producer snapshot, behind the bytes that Kafka reads. It ties
-// the snapshot to a partition and an offset, and summarises the segment that ends
-// there. It has its own checksum, so it can be read without the snapshot.
+// snapshotStamp is appended to each producer snapshot, after the bytes that Kafka reads. It identifies the snapshot's
+// partition and offset, and summarises the segment that ends there. It has its own checksum, so it can be read on its own.
 type snapshotStamp struct {
 	Magic   uint32
 	Owner   uint32 // checksum of Config.Identity
@@ -36,7 +35,7 @@ func (s snapshotStamp) encode() []byte {
 	return binary.BigEndian.AppendUint32(data, crc32.ChecksumIEEE(data))
 }
 
-// parseStamp decodes the stamp that data ends in, if any.
+// parseStamp decodes the trailer at the end of a producer snapshot, if there is one.
 func parseStamp(data []byte) (s snapshotStamp, ok bool) {
 	if len(data) < stampBytes {
 		return s, false
@@ -71,8 +70,8 @@ func (l *Log) stampMatches(s snapshotStamp, o cluster.Offset) bool {
 	return s.Owner == identityChecksum(l.config.Identity) && s.Offset == o
 }
 
-// snapshotWithStamp returns the file for the snapshot at o. ending is the segment that ends
-// there, or nil.
+// snapshotWithStamp returns the producer snapshot for offset o with its trailer appended. ending is the segment that ends at
+// o, or nil.
 func (l *Log) snapshotWithStamp(snapshot []byte, o cluster.Offset, ending *segment.Segment) []byte {
 	s := snapshotStamp{Magic: stampMagic, Owner: identityChecksum(l.config.Identity), Offset: o}
 	if ending != nil {
@@ -81,8 +80,8 @@ func (l *Log) snapshotWithStamp(snapshot []byte, o cluster.Offset, ending *segme
 	return producerstate.WithTrailer(snapshot, s.encode())
 }
 
-// checkSnapshot refuses an intact snapshot of another partition or offset. One
-// without a stamp is refused only where it names a batch at or past o.
+// checkSnapshot rejects a producer snapshot whose trailer names another partition or offset. A snapshot without a trailer is
+// rejected only if it refers to a batch at or past o.
 func (l *Log) checkSnapshot(data []byte, o cluster.Offset) error {
 	if s, ok := parseStamp(data); ok {
 		if !l.stampMatches(s, o) {

@@ -29,8 +29,8 @@ func (l *Log) createSyncMark() error {
 	if err == nil {
 		err = f.Close()
 	} else if disk.IsOutOfDescriptors(err) {
-		// Only the name counts, and making a folder needs no descriptor. Stat keeps MkdirAll
-		// from bringing back a log's folder that is gone.
+		// Create the mark as a directory, which needs no file descriptor; only its name matters. Stat first, so that
+		// MkdirAll does not recreate a deleted log folder.
 		if _, err = l.config.FS.Stat(l.config.Dir); err == nil {
 			err = l.config.FS.MkdirAll(name)
 		}

@@ -16,8 +16,8 @@ type delayedDeletion struct {
 	due  time.Time
 }
 
-// DeleteSealedBelow removes the sealed segments that lie below o wholly: they
-// are gone for readers at once, and their files after FileDeleteDelay.
+// DeleteSealedBelow removes the sealed segments that lie entirely below o. Readers stop seeing them at once, and their files
+// are deleted after FileDeleteDelay.
 func (l *Log) DeleteSealedBelow(o cluster.Offset) (removed int, bytes int64, err error) {
 	if err := l.checkUsable(); err != nil {
 		return 0, 0, err

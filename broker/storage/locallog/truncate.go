@@ -12,11 +12,10 @@ import (
 	"strandline/internal/disk"
 )
 
-// TruncateTo removes everything from end on; a batch that end cuts goes too.
-// EndOffset is then one past the last batch that is left. Below the first local
-// segment it is Reset(end) with the epochs up to there. It is durable before it
-// returns. The caller lowers the persisted recovery point to end first, and to
-// EndOffset before the next append. A leader assigns its epoch again.
+// TruncateTo durably removes the records at or above end, including all of a batch that straddles it. EndOffset is then the
+// end of the last remaining batch. If end is below the first local segment, it acts as Reset(end) and keeps the earlier
+// leader epochs. The caller must lower the persisted recovery point to end beforehand, and to EndOffset before the next
+// append. A leader must assign its epoch again.
 func (l *Log) TruncateTo(end cluster.Offset) error {
 	if err := l.checkUsable(); err != nil {
 		return err
@@ -119,8 +118,8 @@ func (l *Log) setEnd(end, flushed cluster.Offset) {
 	l.flushed.Store(min(l.flushed.Load(), int64(flushed)))
 }
 
-// removeSegmentsNewestFirst removes segments from the last one, each durably before the
-// next, so that the remaining log, after a power loss too, is a prefix.
+// removeSegmentsNewestFirst removes segments from newest to oldest, making each removal durable before the next, so that a
+// power loss leaves no gap in the log.
 func (l *Log) removeSegmentsNewestFirst(segs []*segment.Segment, due time.Time) error {
 	for i := len(segs) - 1; i >= 0; i-- {
 		if i < len(segs)-1 {

@@ -25,8 +25,7 @@ type Key struct {
 
 func (k Key) String() string { return fmt.Sprintf("%s-%d", k.Topic, k.Partition) }
 
-// encodeOffsets writes Kafka's checkpoint format: a version, a count, and a line
-// a partition.
+// encodeOffsets encodes Kafka's checkpoint format: a version line, an entry count, and one line per partition.
 func encodeOffsets(offsets map[Key]cluster.Offset) []byte {
 	keys := slices.AppendSeq(make([]Key, 0, len(offsets)), maps.Keys(offsets))
 	slices.SortFunc(keys, func(a, b Key) int {
@@ -76,7 +75,7 @@ func parseOffsets(data []byte) (map[Key]cluster.Offset, error) {
 		}
 		offsets[Key{fields[0], int32(partition)}] = cluster.Offset(offset)
 	}
-	// A cut may have shortened the last offset, and a wrong count hides entries.
+	// Reject a truncated file, whose last offset may lack digits, and a file with more entries than its count.
 	if !bytes.HasSuffix(data, []byte("\n")) || line() != "" {
 		return nil, bad()
 	}
@@ -220,7 +219,7 @@ func (f *Checkpoint) Write(change uint64) error {
 	return nil
 }
 
-// writeDropped makes the removals and lowerings durable.
+// writeDropped writes the file if an entry was removed or lowered since the last write.
 func (f *Checkpoint) writeDropped() error {
 	f.mu.Lock()
 	change := f.dropped

@@ -28,8 +28,8 @@ type checkpointCopy struct {
 	offsets map[Key]cluster.Offset
 }
 
-// encode writes the copy. salt names directory and checkpoint, so that the copy of
-// another one fails the checksum.
+// encode returns the contents of the copy. salt identifies the directory and checkpoint, so that a misplaced copy fails its
+// checksum.
 func (c checkpointCopy) encode(salt string) []byte {
 	body := fmt.Sprintf("image_index: %d\n%s", c.index, encodeOffsets(c.offsets))
 	return fmt.Appendf(nil, "%s %08x\n%s", checksumKey, crc32.Checksum([]byte(salt+body), castagnoli), body)
@@ -53,8 +53,8 @@ func (c *checkpointCopy) confirms(f Folder, offset cluster.Offset) bool {
 	return c != nil && f.Meta.Index <= c.index && c.offsets[f.Key] == offset
 }
 
-// loadCopy reads a checkpoint's copy, nil where there is no intact one. From now
-// on each write of the checkpoint writes the copy first.
+// loadCopy reads a checkpoint's checksummed copy, and returns nil if it is missing or damaged. It also makes later writes of
+// the checkpoint write the copy first.
 func (l Loader) loadCopy(d *Dir, f *Checkpoint) (*checkpointCopy, error) {
 	name := path.Base(f.name) + CopySuffix
 	salt := d.ID.String() + name
@@ -76,9 +76,9 @@ func (l Loader) loadCopy(d *Dir, f *Checkpoint) (*checkpointCopy, error) {
 	return &c, nil
 }
 
-// verifyCheckpoints corrects a directory's loaded checkpoints and its
-// clean-shutdown file by the copies. It returns the copy of the log starts, or nil, and
-// whether that copy is current, which makes the log starts certain.
+// verifyCheckpoints corrects a directory's loaded checkpoints and clean-shutdown state using the checksummed copies. It
+// returns the copy of the log start checkpoint, or nil, and whether that copy is up to date and so confirms the log start
+// offsets.
 func (l Loader) verifyCheckpoints(d *Dir) (starts *checkpointCopy, certain bool, err error) {
 	starts, err = l.loadCopy(d, &d.Starts)
 	if err != nil {

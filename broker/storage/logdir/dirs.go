@@ -44,7 +44,7 @@ type Dirs struct {
 type Dir struct {
 	Path string
 	ID   cluster.DirectoryID
-	// Unlisted is the reason why a known directory is offline: log.dirs lacks it.
+	// Unlisted is set, as the reason for being offline, if the directory was used before but is no longer in log.dirs.
 	Unlisted error
 	Fresh    bool // without meta.properties yet
 	format   int  // 0 without meta.properties
@@ -55,7 +55,7 @@ type Dir struct {
 	Starts   Checkpoint // log-start-offset-checkpoint
 	Recovery Checkpoint // recovery-point-offset-checkpoint
 	Marks    Checkpoint // replication-offset-checkpoint
-	// recoveryLost says that the recovery points could not be understood.
+	// recoveryLost is true if the recovery point checkpoint could not be parsed.
 	recoveryLost bool
 	// StartsCertain is true if an up-to-date checksummed copy confirmed the loaded log start offsets.
 	StartsCertain bool

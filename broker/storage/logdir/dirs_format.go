@@ -7,15 +7,15 @@ import (
 	"strandline/internal/metaprops"
 )
 
-// Clustered reports whether the directories are marked as those of a cluster.
+// Clustered reports whether the directories have the format version that MarkClustered sets.
 func (d *Dirs) Clustered() bool {
 	d.formatMu.Lock()
 	defer d.formatMu.Unlock()
 	return d.format >= metaprops.ClusterFormat
 }
 
-// MarkClustered durably gives every directory the format that builds without
-// replication refuse. New directories get it from Init.
+// MarkClustered durably raises every directory's format version, so that releases without replication refuse to open it.
+// Init gives new directories the same version.
 func (d *Dirs) MarkClustered() error {
 	d.formatMu.Lock()
 	defer d.formatMu.Unlock()

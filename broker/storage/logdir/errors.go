@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 )
 
-// Error refuses a log directory at start. The process exits 3 on it.
+// Error explains why a log directory cannot be used at startup. The process then exits with status 3.
 type Error struct {
 	Dir    string
 	Reason string // a sentence

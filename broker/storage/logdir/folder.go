@@ -157,7 +157,7 @@ type Folder struct {
 // Path is where the folder lies.
 func (f Folder) Path() string { return path.Join(f.in.Path, f.Key.String()) }
 
-// TopicPartition is the partition that the folder says it holds.
+// TopicPartition returns the folder's partition, with the topic id from its partition.metadata.
 func (f Folder) TopicPartition() cluster.TopicPartition {
 	return cluster.TopicPartition{Topic: f.Meta.Topic, Partition: f.Key.Partition}
 }
@@ -190,7 +190,7 @@ func ReadFolder(fs disk.FS, d *Dir, k Key) (f Folder, empty bool, err error) {
 	return f, true, nil
 }
 
-// SegmentWithData names a segment in the folder that holds something, "" where none does.
+// SegmentWithData returns the name of a non-empty segment in the folder, or "" if there is none.
 func (f Folder) SegmentWithData(fs disk.FS) (string, error) {
 	names, err := fs.List(f.Path())
 	if err != nil {
@@ -208,7 +208,7 @@ func (f Folder) SegmentWithData(fs disk.FS) (string, error) {
 	return "", nil
 }
 
-// ErrFolderOccupied: another topic's replica lies where one is to be made.
+// ErrFolderOccupied: a new replica's folder name is still taken by a replica of another topic.
 var ErrFolderOccupied = errors.New("folder holds the replica of another topic")
 
 // MakeFolder creates a replica's folder without syncing, so creating many is
@@ -269,8 +269,8 @@ func (n *dirSyncer) sync(fs disk.FS, dir string) error {
 	return nil
 }
 
-// SetAside renames a folder so that it is no replica any more, durably, and
-// returns its new path.
+// SetAside durably renames a folder with the given suffix, so that it is no longer loaded as a replica. It returns the new
+// path.
 func SetAside(fs disk.FS, f Folder, suffix string) (string, error) {
 	aside := path.Join(f.in.Path, SuffixedFolderName(f.Key, suffix))
 	if err := fs.Rename(f.Path(), aside); err != nil {
@@ -303,8 +303,8 @@ func (f Folder) BadPartitionMeta(cause error) error {
 	return &segment.CorruptError{File: path.Join(f.Path(), PartitionName), Cause: cause}
 }
 
-// NeverSynced reports whether a folder was not synced before the stop, by all that is
-// known: its log has neither a recovery point nor a second segment.
+// NeverSynced reports whether a folder appears never to have been synced: its log has neither a recovery point nor a second
+// segment.
 func (f Folder) NeverSynced(fs disk.FS) bool {
 	if _, had := f.in.HadRecords(f.Key); had || f.in.Clean || f.in.recoveryLost {
 		return false

@@ -38,8 +38,8 @@ func (f FoundFolder) SegmentBaseOffsets(fs disk.FS) ([]cluster.Offset, error) {
 	return bases, err
 }
 
-// Inventory reads the directories and changes nothing. It leaves out what it cannot
-// read; the start of the replicas reports that.
+// Inventory lists the contents of the directories without changing them. It skips unreadable entries, which are reported
+// later when the replicas are opened.
 func (d *Dirs) Inventory() Inventory {
 	s := Inventory{StopEpoch: cluster.NoBrokerEpoch, Folders: map[cluster.TopicPartition]FoundFolder{}}
 	moves := map[cluster.TopicPartition]uint64{}

@@ -10,8 +10,7 @@ import (
 	"strandline/internal/disk"
 )
 
-// Loader reads the checkpoints of log directories at start, and judges them by
-// what the cluster's metadata says.
+// Loader reads the checkpoints of log directories at startup and validates them against the cluster metadata.
 type Loader struct {
 	FS     disk.FS
 	Logger *slog.Logger

@@ -10,16 +10,15 @@ import (
 	"strandline/internal/cluster"
 )
 
-// checkLogStarts judges a log start checkpoint that no current copy confirms. lost
-// says why it could not be loaded. The start is refused where going on would serve
-// deleted records or discard a whole log.
+// checkLogStarts validates a log start checkpoint that has no up-to-date checksummed copy. lost is the error from loading
+// it, if any. It fails startup if continuing would serve deleted records or discard a whole log.
 //
 // A power loss can leave a log below its true start: a follower stores the start before
 // its records are synced, and so does a leader on a full disk. The stale copy, if there
 // is one, tells such an offset from a damaged one.
 func (l Loader) checkLogStarts(d *Dir, stale *checkpointCopy, lost error) error {
 	if errors.Is(lost, errMissingCheckpoint) && !d.Clean {
-		// A kill can precede the first write of this file.
+		// Only warn, because the process may have been killed before it first wrote this file.
 		l.Logger.Warn("log start offsets are missing; if the file was removed, repeat DeleteRecords for topics without a remote tier", "dir", d.Path, "file", LogStartName)
 		return nil
 	}

@@ -11,8 +11,8 @@ import (
 	"strandline/internal/cluster"
 )
 
-// BatchesKept is how many of a producer's batches are remembered to tell
-// duplicates: as many as an idempotent producer may have in flight.
+// BatchesKept is how many recent batches are kept per producer to detect duplicates: as many as an idempotent producer may
+// have in flight.
 const BatchesKept = 5
 
 // Default limits.
@@ -88,8 +88,7 @@ type AbortedTxn struct {
 	LastStableOffset cluster.Offset
 }
 
-// AbortedTxn is the index entry of an ended transaction, which belongs there
-// only if Aborted.
+// AbortedTxn returns the transaction index entry for e. Only aborted transactions belong in that index.
 func (e EndedTxn) AbortedTxn() AbortedTxn {
 	return AbortedTxn{ProducerID: e.ProducerID, First: e.First, Last: e.Last, LastStableOffset: e.LastStableOffset}
 }

@@ -16,7 +16,7 @@ import (
 // ErrCorruptSnapshot is matched by every error of Load.
 var ErrCorruptSnapshot = errors.New("corrupt producer snapshot")
 
-// SnapshotError says where a snapshot is wrong; the reader adds the file.
+// SnapshotError gives the position and cause of an error in a producer snapshot. The caller adds the file name.
 type SnapshotError struct {
 	Position int
 	Cause    string
@@ -121,9 +121,8 @@ func appendHistory(out []byte, producers []*producer) []byte {
 	return out
 }
 
-// Load replaces the state by that of a snapshot, which Kafka may have
-// written. To Expire, its producers were last seen now. After an error the
-// manager is as it was.
+// Load replaces the state with that of a snapshot, which Kafka may have written. The producers' idle time starts at now. On
+// error the manager is unchanged.
 func (m *Manager) Load(data []byte, now time.Time) error {
 	loaded := New(m.config)
 	r := &snapshotReader{data: data}

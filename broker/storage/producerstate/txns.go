@@ -17,8 +17,8 @@ type OpenTxn struct {
 	Since time.Time
 }
 
-// UnstableTxns is a copy of the transactions that bound the last stable offset. It can
-// follow the high watermark while the manager is busy with an append.
+// UnstableTxns is a copy of the transactions that limit the last stable offset. It lets that offset be computed while an
+// append is using the Manager.
 type UnstableTxns struct {
 	Open   int
 	Oldest OpenTxn // if Open > 0

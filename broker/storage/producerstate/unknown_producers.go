@@ -32,8 +32,8 @@ type refusedBatch struct {
 	at       time.Time
 }
 
-// Check validates a data batch that has passed the manager's checks. A client retries in
-// order, so the lowest refused sequence has no predecessor on its way when it returns.
+// Check keeps an unknown producer's first batches in order; call it after Manager.Check. A non-zero sequence is accepted
+// only as the retry of the lowest one rejected so far. Clients retry in order, so no earlier batch can then be in flight.
 func (n *UnknownProducers) Check(m *Manager, b recordbatch.Batch, now time.Time) error {
 	id, epoch, sequence := b.ProducerID(), b.ProducerEpoch(), b.BaseSequence()
 	lowest, refused := n.lowest[id]

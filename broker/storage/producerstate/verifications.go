@@ -29,8 +29,8 @@ type TxnWrite struct {
 	Adds bool
 }
 
-// VerificationGuard shows that no marker has ended a transaction since its coordinator was asked
-// about it (S6). The zero value shows nothing.
+// VerificationGuard proves that no marker has ended a transaction since its verification with the coordinator began (S6).
+// The zero value proves nothing.
 type VerificationGuard struct{ of *verification }
 
 // Needed reports whether the coordinator must confirm the transaction before the append.
@@ -118,9 +118,9 @@ func (vs *Verifications) Expire(before time.Time) {
 	maps.DeleteFunc(vs.byProducer, func(_ cluster.ProducerID, v *verification) bool { return v.lastSeen.Before(before) })
 }
 
-// CheckMarkerEpochBump is the further rule for a marker of transaction version 2 (KIP-1228). Its
-// epoch is above that of its transaction. If the open transaction has the marker's own
-// epoch, the marker is a late copy of the one before. The highest epoch cannot be raised.
+// CheckMarkerEpochBump rejects a late duplicate marker under transaction version 2 (KIP-1228). Such markers carry a higher
+// epoch than their transaction, so one with the open transaction's own epoch belongs to the previous transaction. The
+// maximum epoch is exempt, because it cannot be bumped.
 func (m *Manager) CheckMarkerEpochBump(marker recordbatch.Batch) error {
 	if p := m.producers[marker.ProducerID()]; p.inTxn(marker.ProducerEpoch()) && p.epoch < math.MaxInt16 {
 		return fmt.Errorf("%w: producer %d: the marker belongs to the transaction before epoch %d", ErrInvalidProducerEpoch, p.id, p.epoch)

@@ -84,7 +84,7 @@ func (b Batch) Magic() int8 { return int8(b[posMagic]) }
 // CRC is the stored CRC-32C, which covers everything after it.
 func (b Batch) CRC() uint32 { return binary.BigEndian.Uint32(b[posCRC:]) }
 
-// ComputeCRC is the CRC-32C that CRC should be.
+// ComputeCRC computes the batch's CRC-32C, which equals CRC if the batch is intact.
 func (b Batch) ComputeCRC() uint32 { return crc32.Checksum(b[posAttributes:], castagnoli) }
 
 // Attributes are the flag bits, undecoded.

@@ -76,8 +76,7 @@ func (b *Builder) Count() int { return int(b.count) }
 // UncompressedBytes is the size of the batch so far if it were not compressed.
 func (b *Builder) UncompressedBytes() int { return HeaderBytes + len(b.records) }
 
-// Build makes the batch, in memory of its own. More may be added and it may be
-// built again.
+// Build returns the batch in a newly allocated buffer. The caller may add more records and call Build again.
 func (b *Builder) Build() Batch {
 	size := HeaderBytes
 	if b.options.Codec == None {

@@ -196,8 +196,8 @@ func newZstdReader() *zstdReader {
 func decodeZstd(dst, src []byte, bytesMax int) ([]byte, error) {
 	r := zstdReaders.Get().(*zstdReader)
 	defer zstdReaders.Put(r)
-	// The decoder's bound is also that of the window, and even a small frame
-	// may have a large one.
+	// The decoder's memory limit also limits the window size, so allow at least zstdWindowBytes: even a small frame may
+	// declare a large window.
 	if limit := max(bytesMax, zstdWindowBytes); r.bytesMax != limit {
 		if err := r.decoder.ResetWithOptions(nil, zstd.WithDecoderMaxMemory(uint64(limit))); err != nil {
 			return dst, badCompression(Zstd, err)

@@ -33,8 +33,7 @@ type Decoder struct {
 // (B4).
 func NewDecoder(bytesMax int) *Decoder { return &Decoder{bytesMax: bytesMax} }
 
-// SetLimit makes the batches to come decompress to at most bytesMax where it is
-// above 0, and never to more than DecodedBytesMax.
+// SetLimit limits the decompressed size of later batches to bytesMax, capped at DecodedBytesMax. 0 or less means that cap.
 func (d *Decoder) SetLimit(bytesMax int) { d.bytesMax = min(bytesMax, DecodedBytesMax) }
 
 // Limit is how much a batch may decompress to.

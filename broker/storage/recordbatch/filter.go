@@ -29,12 +29,10 @@ type FilterResult struct {
 // Unchanged reports whether the batch was appended as it was.
 func (f FilterResult) Unchanged() bool { return f.Dropped == 0 && !f.Stamped }
 
-// AppendFiltered appends what a filter leaves of a batch to dst: nothing where
-// no record stays, the very same bytes where all do and no horizon is stamped,
-// else a batch with the same offsets, codec, epochs, producer and sequence, of
-// which the records that stay are as they were (B5). The decompressed records of
-// one batch and those that stay are in memory at a time. An unreadable batch
-// (ErrUnreadable) is kept whole, and the filter sees none of its records.
+// AppendFiltered appends to dst a batch with only the records that filter keeps, unchanged (B5), and with b's offsets,
+// codec, epochs, producer and sequence. It appends nothing if no record is kept, and b itself if all are kept and no delete
+// horizon is set. It holds both the decompressed and the kept records in memory. An unreadable batch (ErrUnreadable) is kept
+// whole, without calling the filter.
 func (d *Decoder) AppendFiltered(dst []byte, b Batch, filter Filter) ([]byte, FilterResult, error) {
 	var f FilterResult
 	payload, err := d.checkedPayload(b)

@@ -66,7 +66,7 @@ func (w *workspace) inflate(dst, src []byte) (size int, rest []byte, err error) 
 	for err == nil {
 		var n int
 		n, err = w.inflater.Read(dst[size:])
-		// The reader yields nothing, without an error, only if output waits for room.
+		// A read of 0 bytes without an error means that dst is full and more output is pending.
 		if size += n; n == 0 && err == nil {
 			return 0, nil, io.ErrShortBuffer
 		}

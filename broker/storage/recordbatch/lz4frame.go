@@ -6,9 +6,8 @@ import (
 	"math/bits"
 )
 
-// The clients that wrote format v0 computed the checksum of an LZ4 frame's
-// descriptor over the four bytes before it too. Their readers expect it so, and
-// no LZ4 library does; in formats v1 and v2 it is as the LZ4 frame format says.
+// The is the size of an LZ4 frame's magic number. Clients of message format v0 wrongly include it in the descriptor
+// checksum, unlike LZ4 libraries. Formats v1 and v2 use the standard checksum.
 const lz4MagicBytes = 4
 
 // lz4DescriptorEnd is the position of the descriptor's checksum; 0 where the

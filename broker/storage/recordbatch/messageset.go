@@ -154,7 +154,7 @@ func (m message) lengthsValid() bool {
 	return pos == len(m)
 }
 
-// field is the key or the value whose length is at pos, and where it ends.
+// field returns the key or value whose length prefix is at pos, and the position after it.
 func (m message) field(pos int) ([]byte, int) {
 	n := int(int32(binary.BigEndian.Uint32(m[pos:])))
 	pos += 4

@@ -38,8 +38,8 @@ func renumber(records []byte) []byte {
 	return out
 }
 
-// AppendCompressed appends an uncompressed batch to dst with another codec,
-// everything but codec, length and checksum as it is.
+// AppendCompressed appends the uncompressed batch b to dst, compressed with c. Only the codec, length and checksum change in
+// the header.
 func (b Batch) AppendCompressed(dst []byte, c Codec, level int) []byte {
 	at := len(dst)
 	dst = append(dst, b[:HeaderBytes]...)

@@ -62,9 +62,8 @@ func sliceOrNil(p []byte, pos, n int) []byte {
 	return p[pos : pos+n : pos+n]
 }
 
-// next moves to the next record, and reports false where its bytes are not a
-// record. The short numbers, which nearly all are, are read by calls that the
-// compiler inlines.
+// next advances to the next record, and returns false if it is malformed. Short varints, the common case, are decoded by
+// functions that the compiler inlines.
 func (c *cursor) next() bool {
 	p, pos := c.p, c.pos
 	u, at := shortVarint(p, pos)
@@ -115,7 +114,7 @@ func (c *cursor) next() bool {
 	return c.headersPos >= 0 && c.headerCount >= 0 && checkHeaders(p, c.headersPos, c.headerCount)
 }
 
-// checkHeaders reports whether count headers are the rest of p.
+// checkHeaders reports whether p[pos:] consists of exactly count record headers.
 func checkHeaders(p []byte, pos int, count int32) bool {
 	for range count {
 		n, next := varint(p, pos)
@@ -144,9 +143,8 @@ func (c *cursor) appendHeaders(dst []Header) []Header {
 	return dst
 }
 
-// varint reads a zigzag int32 of at most five bytes, and the position behind
-// it, which is -1 if there is none. Like Kafka, it takes encodings that are
-// longer than they need be.
+// varint decodes a zigzag int32 of at most five bytes. It also returns the position after it, or -1 if it is malformed. Like
+// Kafka, it accepts non-minimal encodings.
 func varint(p []byte, pos int) (int32, int) {
 	u, next := shortVarint(p, pos)
 	if next < 0 {

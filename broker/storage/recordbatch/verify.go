@@ -5,10 +5,8 @@ import (
 	"fmt"
 )
 
-// PeekSize tells the size of the batch that b starts with from its first
-// PrefixBytes, without looking at the rest: for readers that have only so much
-// of a file in memory. It returns ErrTruncated for fewer bytes and ErrBadLength
-// for a size that no batch has.
+// PeekSize returns the size of the first batch in b, for which it needs only PrefixBytes bytes. It returns ErrTruncated if b
+// is shorter than that, and ErrBadLength for an impossible size.
 func PeekSize(b []byte) (int, error) {
 	if len(b) < PrefixBytes {
 		return 0, ErrTruncated
@@ -24,9 +22,8 @@ func PeekSize(b []byte) (int, error) {
 	return PrefixBytes + int(length), nil
 }
 
-// First cuts the first batch off b. Length and magic are checked, the rest is
-// for Verify. It returns ErrTruncated where b has fewer bytes than the batch,
-// b being empty included.
+// First splits b into its first batch and the remaining bytes. It checks only the length and magic; Verify checks the rest.
+// It returns ErrTruncated if b is empty or ends within the batch.
 func First(b []byte) (batch Batch, rest []byte, err error) {
 	size, err := PeekSize(b)
 	if err != nil {

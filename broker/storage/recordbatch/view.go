@@ -35,8 +35,7 @@ func (v RecordView) Headers() iter.Seq2[[]byte, []byte] {
 	}
 }
 
-// Views is Records without memory for headers, which can take twenty times their
-// encoded size.
+// Views is like Records, but does not decode record headers, which can take twenty times their encoded size in memory.
 func (d *Decoder) Views(b Batch) iter.Seq2[RecordView, error] {
 	return func(yield func(RecordView, error) bool) {
 		p, err := d.Payload(b)

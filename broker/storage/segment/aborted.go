@@ -10,8 +10,8 @@ import (
 // txnPageEntries is how many entries of a transaction index file one read takes.
 const txnPageEntries = 120
 
-// AppendAborted appends the index's transactions that overlap [from, to). complete says
-// that later segments have none. It searches the index and does not read all of it.
+// AppendAborted appends to dst the segment's aborted transactions that overlap [from, to). complete is true if later
+// segments cannot have any. It searches the transaction index without reading all of it.
 func (s *Segment) AppendAborted(dst []producerstate.AbortedTxn, from, to cluster.Offset) (_ []producerstate.AbortedTxn, complete bool, err error) {
 	st := s.state()
 	if st.txnCount == 0 || !st.sealed || st.txns != nil {
@@ -44,7 +44,8 @@ func (s *Segment) AppendAborted(dst []producerstate.AbortedTxn, from, to cluster
 	return dst, complete, err
 }
 
-// DecidedBelow returns what SetDecidedBelow stored, if it was called.
+// DecidedBelow returns the offset below which all transactions end in this segment or earlier, or false if SetDecidedBelow
+// was not called.
 func (s *Segment) DecidedBelow() (cluster.Offset, bool) {
 	stored := s.decidedBelow.Load()
 	return cluster.Offset(stored - 1), stored > 0

@@ -71,8 +71,8 @@ func (s *Segment) checkLog(f disk.File) error {
 	return nil
 }
 
-// checkTxns compares a transaction index with its checksum. Unlike the entries of the other
-// indexes, a lookup cannot tell a wrong one.
+// checkTxns verifies the transaction index file's checksum. Unlike in the other indexes, a lookup cannot detect a wrong
+// entry.
 func (s *Segment) checkTxns(f disk.File) error {
 	st, sum := s.state(), crc32.NewIEEE()
 	if st.txnSum == 0 {

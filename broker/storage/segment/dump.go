@@ -168,8 +168,7 @@ func withLogView(fs disk.FS, name string, base cluster.Offset, deep bool, fn fun
 	return errors.Join(err, f.Close())
 }
 
-// entryError is the error of an index entry that the log contradicts. A read that
-// failed says nothing of the index.
+// entryError reports an index entry that contradicts the log as corruption. I/O errors are not blamed on the index.
 func entryError(name string, position int64, err error) error {
 	if errors.As(err, new(*CorruptError)) || errors.Is(err, ErrPastLog) || errors.Is(err, errOffsetIndexMismatch) {
 		return &CorruptError{name, position, err}

@@ -29,8 +29,8 @@ type Limits struct {
 	MinOne   bool
 }
 
-// Range finds the batches from the one that holds or follows from, within the
-// limits. Empty with AtEnd means that nothing in the segment reaches past from.
+// Range returns the byte range of the batches within lim, starting with the batch that contains or follows from. An empty
+// range with AtEnd set means that the segment has no such batch.
 func (s *Segment) Range(from cluster.Offset, lim Limits) (Range, error) {
 	r, err := s.rangeIndexed(from, lim, true)
 	if err == nil {

@@ -53,8 +53,8 @@ func readIndexEnd(fs disk.FS, name string, width int) (x indexFile, err error) {
 // index entry before the index is suspected to be truncated.
 const shortIndexBytes = 64 << 10
 
-// checkIndexes fills the counts and the maximum from the ends of the indexes, or
-// returns ErrNeedsRecovery.
+// checkIndexes sets st's entry counts and maximum timestamp from the last entries of the index files, or returns
+// ErrNeedsRecovery.
 func (s *Segment) checkIndexes(st *state, intervalBytes int) (OffsetEntry, error) {
 	last := OffsetEntry{Offset: s.base}
 	x, err := readIndexEnd(s.location.FS, s.indexName, OffsetEntryBytes)
@@ -102,8 +102,8 @@ func (s *Segment) txnIndexCount() (int, error) {
 	return int(info.Bytes / TxnEntryBytes), err
 }
 
-// checkTail looks whether the log after the last index entry is one large batch
-// or many that should have had entries.
+// checkTail detects a truncated offset index: a long stretch of log after the last entry must be one large batch, not many
+// batches that should have been indexed.
 func (s *Segment) checkTail(last OffsetEntry, st state, mostBytes int64) error {
 	f, err := s.location.FS.OpenReadOnly(s.logName)
 	if err != nil {
@@ -123,10 +123,8 @@ func (s *Segment) checkTail(last OffsetEntry, st state, mostBytes int64) error {
 	return errors.Join(err, f.Close())
 }
 
-// OpenSealed opens a segment that is followed by one with the base next. It
-// reads the ends of the indexes, and of the log the headers after the last entry.
-// It returns ErrNeedsRecovery where those do not fit: where the file ends within
-// a batch, too.
+// OpenSealed opens a sealed segment; next is the following segment's base offset. It reads only the last index entries and
+// the batch headers after them. It returns ErrNeedsRecovery if they are inconsistent or the file ends within a batch.
 func OpenSealed(w Location, base, next cluster.Offset, intervalBytes int) (*Segment, error) {
 	s := newSegment(w, base)
 	info, err := w.FS.Stat(s.logName)
@@ -185,9 +183,8 @@ func (s *Segment) sealedEnd(last OffsetEntry, st *state) (cluster.Offset, error)
 // opened: less than Next where batches are missing.
 func (s *Segment) DataEnd() cluster.Offset { return s.state().dataEnd }
 
-// OpenActive opens the last segment of a log, to be written, after a clean stop:
-// it reads the indexes, and of the log the headers after the last entry. It
-// returns ErrNeedsRecovery where those do not fit.
+// OpenActive opens a log's last segment for writing after a clean shutdown. It reads the indexes and the batch headers after
+// the last index entry, and returns ErrNeedsRecovery if they are inconsistent.
 func OpenActive(w Location, base cluster.Offset, intervalBytes int) (_ *Segment, err error) {
 	s := newSegment(w, base)
 	f, err := w.FS.Open(s.logName)
@@ -316,7 +313,7 @@ type RecoverOptions struct {
 type RecoverResult struct {
 	Next   cluster.Offset // one past the last good batch
 	Synced bool           // the whole segment is durable
-	// CutBytes were cut off because of Cause.
+	// CutBytes is how many bytes were truncated from the file, and Cause is why.
 	CutBytes int64
 	Cause    error
 }

@@ -6,9 +6,8 @@ import (
 	"strandline/broker/storage/producerstate"
 )
 
-// reindexIntervalBytes is the index interval of indexes that a lookup has to make
-// anew: the default of index.interval.bytes, since a sealed segment does not say
-// which it was written with.
+// reindexIntervalBytes is the interval of indexes that are rebuilt during a lookup. It is the default of
+// index.interval.bytes, because a sealed segment does not record its original interval.
 const reindexIntervalBytes = 4096
 
 // IndexDamaged reports whether an error is about a damaged offset or time index of
@@ -75,8 +74,8 @@ func (s *Segment) TxnIndexDamaged(err error) bool {
 // only read from the index file.
 func (s *Segment) TxnIndexVerified() bool { return s.txnIndexVerified.Load() }
 
-// ErrTxnIndexOutdated is a cause for SetAborted that is no damage, and is not reported: compaction
-// has removed batches to which the index still refers.
+// ErrTxnIndexOutdated tells SetAborted that the transaction index still refers to batches that compaction has removed. This
+// is not corruption and is not reported.
 var ErrTxnIndexOutdated = errors.New("transaction index is older than a compaction")
 
 // SetAborted records the aborted transactions computed from a sealed segment's

@@ -76,8 +76,7 @@ func (s *Segment) SealRewritten(next cluster.Offset, created, modified time.Time
 	return fresh
 }
 
-// CleanedFits reports whether another append to a rewrite can be indexed, and is
-// within the index size, which bounds each index.
+// CleanedFits reports whether a rewrite's output segment can index another append without an index exceeding indexBytes.
 func (s *Segment) CleanedFits(bytes int, last cluster.Offset, indexBytes int) bool {
 	return s.Bytes()+int64(bytes) <= math.MaxInt32 && s.Fits(bytes, last) && !s.IndexFull(indexBytes)
 }

@@ -57,7 +57,8 @@ type Segment struct {
 	txnIndexVerified, txnIndexRebuilt atomic.Bool
 	// timeIndexSuspect and txnIndexSuspect say that an index file is not verified yet.
 	timeIndexSuspect, txnIndexSuspect atomic.Bool
-	// summaryMissing says that Verify had no summary, markersSought that CheckForLostTxnIndex ran.
+	// summaryMissing is true if Verify had no stored Summary to compare with. markersSought is true once
+	// CheckForLostTxnIndex has run.
 	summaryMissing bool
 	markersSought  atomic.Bool
 	// decidedBelow is one more than DecidedBelow, or 0.
@@ -235,7 +236,7 @@ func (s *Segment) Created() (time.Time, bool) {
 	return s.mu.created, s.mu.bytes > 0
 }
 
-// Backdate gives a copy the times of its source's first and last write, if they are earlier.
+// Backdate sets the segment's creation and modification times to those of the segment that it copies, if they are earlier.
 func (s *Segment) Backdate(created, modified time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -274,8 +275,8 @@ func (s *Segment) open() *disk.Handle {
 	return s.mu.handle
 }
 
-// openCached opens one of the segment's files through the handle cache. A
-// segment that was removed in between leaves nothing in it.
+// openCached opens one of the segment's files through the handle cache. If the segment is removed concurrently, no handle
+// stays cached.
 func (s *Segment) openCached(name string) (*disk.Handle, error) {
 	if s.removed.Load() || s.closed.Load() {
 		return nil, ErrRemoved
@@ -306,8 +307,8 @@ func (s *Segment) Fits(bytes int, last cluster.Offset) bool {
 	return s.Bytes()+int64(bytes) <= math.MaxInt32 && last-s.base <= math.MaxInt32
 }
 
-// IndexFull reports whether an index has no room for another entry within limit
-// bytes, the time index's last entry at sealing counted.
+// IndexFull reports whether another entry would make an index exceed limitBytes. It reserves room for the time index entry
+// that sealing adds.
 func (s *Segment) IndexFull(limitBytes int) bool {
 	st := s.state()
 	return (st.indexCount+1)*OffsetEntryBytes > limitBytes || (st.timeCount+2)*TimeEntryBytes > limitBytes
@@ -580,8 +581,7 @@ func (s *Segment) CloseFile() {
 	}
 }
 
-// Close gives up the open files of a segment that is not used any more, those in
-// the handle cache too: else they would keep the space of files that are removed.
+// Close closes the segment's files, including cached handles, which would otherwise keep deleted files using disk space.
 func (s *Segment) Close() {
 	s.closed.Store(true)
 	s.CloseFile()

@@ -68,7 +68,7 @@ func (t indexTable) lastWhereInFile(guess float64, ok func(entry []byte) bool) (
 	return entry, lo - 1, nil
 }
 
-// readFull reads all of p and takes an early end for an error.
+// readFull fills p from r at off, and treats a short read as an error.
 func readFull(r io.ReaderAt, p []byte, off int64) error {
 	n, err := r.ReadAt(p, off)
 	if n == len(p) {

@@ -41,9 +41,9 @@ func txnIndexChecksum(txns []producerstate.AbortedTxn) uint32 {
 
 var errTimeIndexMismatch = errors.New("time index does not match the batches")
 
-// Verify compares a segment that was just opened with its stored summary. A
-// summary of other contents counts as none. A sealed segment repairs its indexes,
-// now or at their first use. An active one returns ErrNeedsRecovery.
+// Verify checks a newly opened segment's indexes against its stored summary, ignoring a summary of different segment
+// contents. On a mismatch, a sealed segment rebuilds its indexes, now or at first use, and an active one returns
+// ErrNeedsRecovery.
 func (s *Segment) Verify(stored Summary) error {
 	got, err := s.summary()
 	if err != nil && !s.TxnIndexDamaged(err) {
@@ -81,9 +81,8 @@ func (s *Segment) Verify(stored Summary) error {
 // batches before it is used.
 func (s *Segment) TxnIndexSuspect() bool { return s.txnIndexSuspect.Load() && !s.TxnIndexVerified() }
 
-// CheckForLostTxnIndex looks for markers in a segment that has neither a summary nor aborted
-// transactions, once. If it has any, its transaction index may have been lost and is in
-// doubt from then on.
+// CheckForLostTxnIndex scans a segment for transaction markers, once, if it has neither a stored summary nor aborted
+// transactions. If it finds any, the transaction index may have been lost and is marked as suspect.
 func (s *Segment) CheckForLostTxnIndex() error {
 	if !s.summaryMissing || s.markersSought.Load() || s.TxnIndexVerified() || s.TxnIndexSuspect() {
 		return nil

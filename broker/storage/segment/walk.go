@@ -40,9 +40,8 @@ var headerChunks = sync.Pool{New: func() any { return new([headerChunkBytes]byte
 // segmentOffsetsMax is how many offsets a segment has at most: relative ones have 31 bits.
 const segmentOffsetsMax = math.MaxInt32 + 1
 
-// headerWalk steps from batch to batch reading headers only. It checks that
-// offsets rise, as far as they may in one segment, and that batches end within the
-// file (their first limit bytes).
+// headerWalk iterates over the batch headers of a .log file. It checks that offsets increase and stay within one segment's
+// range, and that each batch ends within the first limit bytes.
 type headerWalk struct {
 	src   io.ReaderAt
 	name  string

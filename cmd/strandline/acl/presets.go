@@ -52,7 +52,7 @@ func (r *grantFlags) tablePreset() []access.ACL {
 	return acls
 }
 
-// streamsPreset covers the internal topics and the transactional ids by prefix. The prefix
+// streamsPreset returns the ACLs for a Kafka Streams application. Internal topics and transactional ids match by a prefix that
 // ends in a hyphen, so that the application "pay" gets no rights on the topic "payroll".
 func (r *grantFlags) streamsPreset() []access.ACL {
 	own := []string{r.streams + "-"}
@@ -65,7 +65,7 @@ func (r *grantFlags) streamsPreset() []access.ACL {
 	)
 }
 
-// connectPreset covers the workers and their connectors, with exactly-once sources.
+// connectPreset returns the ACLs for Kafka Connect workers and their connectors, including exactly-once sources.
 func (r *grantFlags) connectPreset() ([]access.ACL, error) {
 	switch {
 	case len(r.storage) < 3:

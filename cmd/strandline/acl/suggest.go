@@ -47,7 +47,7 @@ func newSuggest(c *client.Flags) *cobra.Command {
 	}
 }
 
-// suggestion is an ACL that requests have lacked.
+// suggestion is a proposed ACL that would authorize requests that brokers have found unauthorized.
 type suggestion struct {
 	ops.Row
 	Denials int64  `json:"denials"`
@@ -56,8 +56,8 @@ type suggestion struct {
 	DeniedBy string `json:"deniedBy,omitempty"`
 }
 
-// suggestions joins the rights of all hosts and brokers. It leaves out those that
-// another suggestion implies.
+// suggestions merges the missing rights of all client hosts and brokers into proposed ACLs. It omits an ACL that another proposed
+// one implies.
 func suggestions(c *client.Flags, rights []authorizer.MissingRight) []suggestion {
 	counts, denies := map[access.ACL]int64{}, map[access.ACL]string{}
 	for _, r := range rights {

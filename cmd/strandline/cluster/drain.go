@@ -110,7 +110,7 @@ func countReplicas(id cluster.BrokerID, s *report.Cluster) (n int) {
 	return n
 }
 
-// replaceBootstrapServer replaces a bootstrap server that is about to stop, for the commands that are suggested.
+// replaceBootstrapServer switches away from a bootstrap server that is being drained, so suggested commands keep working.
 func (m *moveCommand) replaceBootstrapServer(leaving report.Node, s *report.Cluster) {
 	for _, n := range s.Nodes {
 		if m.Bootstrap == leaving.Host && n.State == report.Active && n.Drain == "" && slices.Contains(n.Roles, "broker") {

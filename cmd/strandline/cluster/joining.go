@@ -14,14 +14,14 @@ import (
 const (
 	// brokerJoinTimeout bounds the wait for a broker that runs but takes no replicas yet.
 	brokerJoinTimeout = 15 * time.Second
-	// emptyPlanDelay is how long an empty plan is held back. The cluster does not know of a
-	// broker in the first moments of its process.
+	// emptyPlanDelay is how long to keep polling before accepting a rebalance plan without moves, because a broker that has just
+	// started is not yet known to the cluster.
 	emptyPlanDelay   = 3 * time.Second
 	joinPollInterval = 250 * time.Millisecond
 )
 
-// planAfterBrokersJoin reads the plan once the brokers that are starting have joined. late lists
-// those that have not.
+// planAfterBrokersJoin waits for starting brokers to join the cluster, then fetches the rebalance plan. late lists the brokers
+// that did not join in time.
 func (m *moveCommand) planAfterBrokersJoin(ctx context.Context) (plan report.RebalancePlan, late []cluster.BrokerID, err error) {
 	for began, noted := time.Now(), false; ; {
 		plan = report.RebalancePlan{}
@@ -48,7 +48,7 @@ func (m *moveCommand) planAfterBrokersJoin(ctx context.Context) (plan report.Reb
 	}
 }
 
-// joiningBrokers lists the brokers that run, and that the plan lacks or counts as down.
+// joiningBrokers lists the running brokers that the rebalance plan omits or treats as down.
 func joiningBrokers(plan *report.RebalancePlan, status *report.Cluster) (ids []cluster.BrokerID) {
 	for _, n := range status.Nodes {
 		at := slices.IndexFunc(plan.Brokers, func(b report.BrokerLoad) bool { return b.ID == n.ID })

@@ -92,8 +92,8 @@ func (m *moveCommand) getStatus(ctx context.Context, path string, into any) erro
 	return err
 }
 
-// awaitMoves polls the moves until done returns true. what names them. bytes is their planned
-// size, or 0 if that is unknown.
+// awaitMoves polls the progress of replica moves until done returns true. what names the operation in messages. bytes is the
+// planned total to copy, or 0 if unknown.
 func (m *moveCommand) awaitMoves(ctx context.Context, what string, bytes int64, done func(report.MoveProgress) bool) (report.MoveProgress, error) {
 	bar := progress.Start(os.Stderr, "partition", 0)
 	defer bar.Stop()
@@ -145,7 +145,7 @@ func (w *moveTracker) observe(m report.MoveProgress, now time.Time) {
 	w.mostLeft, w.mostBytes = max(w.mostLeft, m.Left), max(w.mostBytes, m.BytesLeft)
 }
 
-// updateBar scales the bytes to the planned ones, since BytesLeft also counts changes of leader.
+// updateBar updates the progress bar. It scales progress to the planned bytes, as BytesLeft also counts leader changes.
 func (w *moveTracker) updateBar(bar *progress.Bar, planned int64) {
 	if planned == 0 {
 		planned = w.mostBytes

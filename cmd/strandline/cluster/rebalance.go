@@ -102,7 +102,7 @@ func rebalanceEnded(s report.MoveProgress) bool {
 	return !s.Rebalancing && !slices.ContainsFunc(s.Running, func(move report.Move) bool { return !slices.ContainsFunc(s.Draining, move.RemovesReplicaFrom) })
 }
 
-// awaitBalance plans again at the end, because a cancelled rebalance ends too.
+// awaitBalance waits for the rebalance to end, then requests a new plan to tell completion from cancellation.
 func (m *moveCommand) awaitBalance(ctx context.Context, bytes int64) error {
 	if _, err := m.awaitMoves(ctx, "the rebalance", bytes, rebalanceEnded); err != nil {
 		return err

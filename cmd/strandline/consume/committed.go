@@ -12,9 +12,8 @@ import (
 	"strandline/admin/output"
 )
 
-// trimAborted moves each span's end before any aborted records that it ends with. Their
-// marker can lie behind an open transaction. The client library skips them silently, so
-// a bounded read would never see its end.
+// trimAborted shortens each span so that it does not end with aborted records. The client library skips those silently, and an
+// open transaction can hide their abort marker, so a bounded read would never reach the span's end.
 func (f *consumeFlags) trimAborted(ctx context.Context, topic string, spans map[int32]offsetSpan) error {
 	if f.isolation != client.ReadCommitted || !f.exitAtEnd && f.last == 0 {
 		return nil

@@ -248,8 +248,8 @@ func (f *consumeFlags) awaitRecords(ctx context.Context, c *consumer, next, open
 	return nil
 }
 
-// fetch waits for records. open holds the ends of the partitions that may have some
-// from next on. A bounded read waits no longer than --timeout.
+// fetch waits for records. For each unfinished partition, next holds the next offset to read and open the end offset. A bounded
+// read waits no longer than --timeout.
 func (f *consumeFlags) fetch(ctx context.Context, c *consumer, next, open map[int32]int64, bounded bool) (kgo.Fetches, error) {
 	if len(open) > 0 {
 		defer f.NoteIfSlow(f.Bootstrap + " to send the stored records of " + c.topic)()

@@ -24,8 +24,8 @@ import (
 const (
 	// shareRecordsMax is how many records a worker without --exec acquires at once.
 	shareRecordsMax = 500
-	// shareFetchWait is short, because a worker asks its brokers in turn. Otherwise it would
-	// hold records that it has not begun with.
+	// shareFetchWait is the maximum wait of a ShareFetch. It is short because a worker polls its brokers one at a time, to avoid
+	// locking records that it is not processing yet.
 	shareFetchWait = 100 * time.Millisecond
 	// writeGrace is how long a blocked write may delay the end after a signal.
 	writeGrace = time.Second
@@ -283,8 +283,8 @@ func (w *shareWorker) handleRecords(ctx context.Context, records []*kgo.Record, 
 	}
 }
 
-// renewLocks extends the locks of records. Earlier acknowledgements go first, because a
-// refused renewal would fail those of its request.
+// renewLocks extends the acquisition locks of records. It sends pending acknowledgements first, because a refused renewal would
+// fail all acknowledgements in the same request.
 func (w *shareWorker) renewLocks(ctx context.Context, records []*kgo.Record) {
 	err := w.flushAcks(ctx)
 	for _, r := range records {

@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// inputLine is a record with its line number. It is also the record's Context, which
-// leads from the record back to it without a second allocation.
+// inputLine is a record with its input line number. It also serves as the record's Context, so that lineOf can find it from the
+// record without a second allocation.
 type inputLine struct {
 	context.Context
 	record     kgo.Record

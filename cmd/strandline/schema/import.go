@@ -192,7 +192,7 @@ func (i *importer) write(ctx context.Context, from registryContents) error {
 	defer bar.Stop()
 	i.Stderr = bar
 	var doomed []sourceVersion
-	// A version that is refused may exist with another schema. What refers to it would change its meaning.
+	// A rejected version may exist in the target with a different schema, so versions that reference it are not copied.
 	missing := map[sr.SubjectVersion]bool{}
 	for _, v := range from.versions {
 		what := fmt.Sprintf("version %d of %s, with id %d, is not imported", v.Version, output.SafeName(v.Subject), v.ID)

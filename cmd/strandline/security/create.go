@@ -25,8 +25,8 @@ func createMissingFiles(dir string, files []file) (written []string, err error) 
 	return written, nil
 }
 
-// createAtomically gives the file its name only once it is complete. Unlike a rename, a link
-// fails if another run has taken the name.
+// createAtomically writes a temporary file and hard-links it to path. Unlike a rename, the link fails if another run has already
+// created path.
 func createAtomically(path string, content []byte) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err

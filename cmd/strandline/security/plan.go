@@ -164,8 +164,8 @@ func (s *clusterSetup) keyAndTrustStores(folder, keyFile, name string, hosts []s
 	return []file{{folder + "/" + trustFile, s.ca.Certificate}, {folder + "/" + keyFile, pair.KeyStore()}}, err
 }
 
-// voterList lists the addresses of one listener of the voters. With a sign, each follows
-// its node's id and that sign.
+// voterList lists each voter's address for the given listener. If sign is not empty, each address is prefixed with the node id
+// and sign, as in 1@host:9093.
 func (s *clusterSetup) voterList(listener int, sign string) string {
 	var list []string
 	for _, n := range s.voters {

@@ -67,8 +67,8 @@ func (s *clusterSetup) serverProperties(n node, voter bool, dir string) []byte {
 		escapedPath(dir, nodeKeyFile), escapedPath(dir, trustFile), escapedPath(dir, usersFile), adminPort)
 }
 
-// javaProperties are for the client commands, Kafka's tools and the Java client. The
-// administrator logs in with a password, and needs its certificate for admin listeners.
+// javaProperties returns a client config for the strandline commands, Kafka's tools and the Java client. The administrator logs
+// in with a password, and needs its certificate for admin listeners.
 func (s *clusterSetup) javaProperties(name string) []byte {
 	login := fmt.Sprintf("bootstrap.servers=%s\nsecurity.protocol=SSL\n", s.voterList(certificatePort, ""))
 	if name == adminName {
@@ -80,7 +80,7 @@ func (s *clusterSetup) javaProperties(name string) []byte {
 		login, escapedPath(dir, trustFile), escapedPath(dir, clientKeyFile))
 }
 
-// librdkafkaProperties are for `kcat -F`, which knows no escapes.
+// librdkafkaProperties returns a client config for `kcat -F`, which does not support escape sequences.
 func (s *clusterSetup) librdkafkaProperties(name string) []byte {
 	login := fmt.Sprintf("bootstrap.servers=%s\nsecurity.protocol=SSL\n", s.voterList(certificatePort, ""))
 	if name == adminName {

@@ -20,8 +20,7 @@ import (
 	"strandline/server/serve"
 )
 
-// Command returns `strandline server`. The console's pages use the other commands, some of
-// which import this package, so the caller supplies them.
+// Command returns `strandline server`. The console argument builds the web console pages that the server serves.
 func Command(version, commit string, console func() *httpauth.Pages) *cobra.Command {
 	var files, sets []string
 	var checkConfig bool

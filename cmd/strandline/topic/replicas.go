@@ -97,8 +97,8 @@ func readLayout(ctx context.Context, conn *client.Connection) (clusterLayout, er
 	return l, nil
 }
 
-// setReplicationFactor gives factor replicas to some of the layout's partitions, and adds none to a closed
-// broker or beyond room. The seed is fixed, so the same layout gives the same plan.
+// setReplicationFactor assigns new replica lists of length factor to the partitions in change. It adds no replica to a broker in
+// closed, and respects the per-broker limits in room. The random seed is fixed, so the result is repeatable.
 func (l clusterLayout) setReplicationFactor(change []*partitionAssignment, factor int, closed []int32, room placement.Capacity) {
 	var brokers []placement.Broker
 	for _, id := range slices.Sorted(maps.Keys(l.racks)) {
@@ -263,8 +263,8 @@ func (r *replicationChange) plan() (change []*partitionAssignment, err error) {
 	return change, nil
 }
 
-// tooFewBrokersError explains why the plan has too few replicas for a partition. An eligible broker that
-// runs and got none is full.
+// tooFewBrokersError explains why p could not be assigned enough replicas. A running, eligible broker that received no replica
+// must have reached its replica limit.
 func (r *replicationChange) tooFewBrokersError(p *partitionAssignment) error {
 	full := slices.DeleteFunc(slices.Sorted(maps.Keys(r.last.racks)), func(id int32) bool {
 		return slices.Contains(p.replicas, id) || slices.Contains(r.excludedBrokers, id)

@@ -49,7 +49,7 @@ func setRate(ctx context.Context, conn *client.Connection, topics []string, rate
 	return err
 }
 
-// dropUnusedRate deletes the rate of the topics in which nothing moves, as after a refusal.
+// dropUnusedRate removes the reassignment throttle from topics with no running reassignment, as after a rejected request.
 func dropUnusedRate(ctx context.Context, conn *client.Connection, topics []string) error {
 	now, err := readLayout(ctx, conn)
 	if err != nil {

@@ -139,8 +139,8 @@ func newCopyProgress(pending []*partitionAssignment, now time.Time) *copyProgres
 	return c
 }
 
-// observe records the result of one poll. It returns the bytes that lagging replicas lack beside their
-// leaders. That is an upper limit, since tiered segments are not copied.
+// observe records the result of one poll, and returns how many bytes the lagging replicas are behind their leaders. That
+// overestimates the remaining work, since tiered segments are not copied.
 func (c *copyProgress) observe(pending []*partitionAssignment, sizes map[replicaName]int64, now time.Time) (missing int64) {
 	lagging := 0
 	for _, p := range pending {

@@ -108,8 +108,8 @@ func (a *txnAbort) step(ctx context.Context, conn *client.Connection) error {
 	return a.abortViaCoordinator(ctx, conn, open[i].Owner)
 }
 
-// abortViaCoordinator takes the abort's next step, given the transactional id's state. It never touches
-// a later transaction that it sees.
+// abortViaCoordinator performs the next step of the abort, based on the coordinator's state d. If d shows a newer transaction of
+// the same transactional id, that transaction is left alone.
 func (a *txnAbort) abortViaCoordinator(ctx context.Context, conn *client.Connection, d kadm.DescribedTransaction) error {
 	if a.target == nil {
 		if !slices.Contains(ops.OpenStates, d.State) {
@@ -166,8 +166,8 @@ func (a *txnAbort) writeAbortMarker(ctx context.Context, conn *client.Connection
 		return nil
 	}
 	if t.Owner.TxnID != "" && t.Owner.ProducerEpoch == t.ProducerEpoch {
-		// The marker could cut a new transaction of this epoch in two. After records of a
-		// later epoch, the partition refuses the marker instead.
+		// Fence the producer first, or the marker could abort half of a new transaction in the same producer epoch. Once the
+		// partition has records of a later epoch, it rejects the marker instead.
 		return cmp.Or(fenceProducer(ctx, conn, t.Owner), error(errAborting))
 	}
 	written, err := conn.Admin().WriteTxnMarkers(ctx, kadm.TxnMarkers{

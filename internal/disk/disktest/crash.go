@@ -212,9 +212,8 @@ func (v durableView) entries(dir *node) map[string]*node {
 	return out
 }
 
-// copyTree copies what is reachable by entries into a file system in which all
-// of it is durable. Folders are walked in the order of their names, so that one
-// rng gives one disk.
+// copyTree returns a fully synced copy of the tree that the entries function describes. Folders are walked in name order, so
+// that the same random seed always gives the same result.
 func (c *Crash) copyTree(entries func(*node) map[string]*node, file func(*fileData) fileData) *Crash {
 	out := NewCrash(c.seed + 1)
 	seen := map[*node]*node{}

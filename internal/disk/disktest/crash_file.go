@@ -15,8 +15,7 @@ import (
 // sectorBytes is the unit that a disk writes atomically.
 const sectorBytes = 512
 
-// fileData is a file's contents now and after a power loss in which everything
-// unsynced is lost, and which sectors differ.
+// fileData holds a file's current contents, its contents as of the last sync, and the sectors in which they differ.
 type fileData struct {
 	now, durable []byte
 	// dirty has a bit per sector written, or cut off, since the last sync.
@@ -83,7 +82,7 @@ func resize(b []byte, size int64) []byte {
 	return grown
 }
 
-// afterPowerLoss decides the fate of each unsynced sector and of the size.
+// afterPowerLoss returns the file after a power loss, randomly choosing its size and which unsynced sectors survive.
 func (d *fileData) afterPowerLoss(rng *rand.Rand, keep float64) fileData {
 	size := int64(len(d.durable))
 	if now := int64(len(d.now)); now != size && rng.Float64() < keep {

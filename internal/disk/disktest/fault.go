@@ -65,8 +65,7 @@ var (
 	ErrTorn = errors.New("injected torn write")
 )
 
-// FailOnce fails the call with the given number among those of the given kinds
-// (all where none is given), counted from 0, and no other.
+// FailOnce fails only the n-th call, counted from 0, of the given kinds. Without kinds, all calls count.
 func FailOnce(n int64, kinds ...OpKind) Injector {
 	var seen atomic.Int64
 	return func(op Op) error {
@@ -80,8 +79,7 @@ func FailOnce(n int64, kinds ...OpKind) Injector {
 	}
 }
 
-// FailFrom fails the call with the given number among those of the given kinds
-// and every later one: a disk that has died.
+// FailFrom is like FailOnce, but also fails every later call, as a dead disk would.
 func FailFrom(n int64, kinds ...OpKind) Injector {
 	var seen atomic.Int64
 	return func(op Op) error {
@@ -268,7 +266,7 @@ func (f *faultFile) Size() (int64, error) {
 	return f.File.Size()
 }
 
-// Close always closes the file, also where it answers an injected error.
+// Close always closes the file, even if it returns an injected error.
 func (f *faultFile) Close() error {
 	err := f.fs.check(OpClose, f.Name())
 	return errors.Join(err, f.File.Close())

@@ -8,14 +8,14 @@ import (
 	"strandline/internal/varint"
 )
 
-// A stream with unanswered calls sends a ping after each silent pingInterval. It ends after
-// silentIntervalsMax of them, so a slow call needs no timeout of its own.
+// While calls are unanswered, a stream sends a ping after each pingInterval in which nothing arrives. It is closed after
+// silentIntervalsMax such intervals, so a slow call needs no timeout of its own.
 const (
 	pingInterval       = time.Second
 	silentIntervalsMax = 4
 )
 
-// outgoingStream is the calling end of a stream. Streams.mu guards its fields.
+// outgoingStream is the caller's end of a stream to another broker. Streams.mu guards its fields.
 type outgoingStream struct {
 	*stream
 	lastID uint64

@@ -39,8 +39,8 @@ var offsetListing = page.Listing[group.Offset]{
 	},
 }
 
-// groupListings returns the tables of a group. A share group has the work of its queues in
-// place of readers, and held records in place of its members' lag.
+// groupListings returns the partition table and the member table of a group's page. For a share group, they show each
+// partition's delivery state instead of its consumer, and each member's acquired records instead of its lag.
 func groupListings(g *group.Group) (page.Listing[group.Offset], page.Listing[member]) {
 	offsets, members := offsetListing, memberListing
 	if g.Table() != "" {

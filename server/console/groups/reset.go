@@ -22,8 +22,7 @@ const resetTimeout = 15 * time.Second
 // offsetsFile is the placeholder file name for pasted offsets in the command line shown.
 const offsetsFile = "OFFSETS.csv"
 
-// resetTarget is one way to choose the new offsets. If it has an Input, the form's field of
-// the name Key holds its value.
+// resetTarget is one way to choose the new offsets. If Input is set, the user enters a value in the form field named Key.
 type resetTarget struct{ Key, Title, Input, Example string }
 
 var resetTargets = []resetTarget{
@@ -104,8 +103,8 @@ type offsetChange struct {
 	By output.OptionalInt
 }
 
-// newResetView reads the query. The form sends the name as id, escaped once more, because
-// browsers rewrite line breaks in fields.
+// newResetView parses the URL query of the offset reset page. The form sends the group name in the id field, escaped twice,
+// because browsers rewrite line breaks in fields.
 func newResetView(r *http.Request) *resetView {
 	form := r.URL.Query()
 	id, _ := url.QueryUnescape(form.Get("id"))
@@ -183,7 +182,7 @@ func decodePlan(text string) (offsets []group.ResetOffset, err error) {
 	return offsets, nil
 }
 
-// serveResetApply commits the previewed offsets in the form. The URL only feeds the command shown.
+// serveResetApply commits the previewed offsets from the POST body. The URL is used only to show the equivalent command.
 func serveResetApply(w http.ResponseWriter, r *http.Request) {
 	v := newResetView(r)
 	if v.Err = v.apply(r); len(v.Offsets) == 0 {

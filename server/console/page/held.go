@@ -7,7 +7,7 @@ import (
 	"strandline/admin/report"
 )
 
-// HeldUpload is a partition on which an open transaction keeps sealed segments from the store.
+// HeldUpload is a partition whose sealed segments cannot be uploaded because a transaction is still open.
 type HeldUpload struct {
 	Topic     string
 	Partition int32

@@ -75,8 +75,8 @@ func newErrorBox(err error) errorBox {
 	return p
 }
 
-// RenderError answers with a page that holds only an error. While a broker is missing, the browser
-// tries a GET again by itself.
+// RenderError responds with a page that shows only an error. If a GET failed because a broker is unavailable, the page reloads
+// itself.
 func RenderError(w http.ResponseWriter, r *http.Request, section Section, err error) {
 	if r.Method == http.MethodGet && StatusOf(err) == http.StatusServiceUnavailable {
 		w.Header().Set("Refresh", "5")

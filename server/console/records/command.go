@@ -82,8 +82,8 @@ func jqFieldCondition(part string, c scan.Condition) string {
 	return "any(" + values + " | [.] | flatten[]; " + test + ")"
 }
 
-// rangeFlags selects the page's records exactly in one partition. The command has no flag
-// for a place in each of several partitions, so there it reads on to the end.
+// rangeFlags returns the `strandline consume` flags that select the page's records. They are exact for one partition. For
+// several, the command reads to the end, because it has no flag for per-partition offsets.
 func rangeFlags(q listRequest, t *scan.Topic, p scan.Page) string {
 	browsing, first := q.Text == "", q.before == nil && q.after == nil
 	switch {

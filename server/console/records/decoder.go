@@ -15,8 +15,8 @@ import (
 	"strandline/server/console/visit"
 )
 
-// One page waits this long for the registry in all, and spends this long on decoding. A few
-// bytes can decode to megabytes.
+// The total time that one page may spend on schema registry lookups and on decoding. Decoding is limited because a few bytes
+// can expand to megabytes.
 const lookUpTime, decodeTime = 3 * time.Second, 15 * time.Second
 
 var errDecodeTimeout = errors.New("the records take too long to decode; use `strandline consume --decode`")
@@ -41,8 +41,7 @@ func newDecoder(r *http.Request) *decoder {
 // resetTimeLimits gives the decoder its full time for lookups and decoding again.
 func (d *decoder) resetTimeLimits() { d.lookUps, d.decoding = lookUpTime, decodeTime }
 
-// Missed says why some records were not decoded although they may be good. It is nil if
-// there is no registry at all.
+// Missed returns why some possibly valid records were not decoded. It returns nil if there is no schema registry.
 func (d *decoder) Missed() error {
 	if d.missed == nil {
 		return nil
@@ -84,7 +83,7 @@ func (d *decoder) decodeToJSON(b []byte) ([]byte, error) {
 		}
 		d.codec = serde.New(registry)
 	}
-	// A cached schema needs no time, so it is found also after the deadline.
+	// Cached schemas are still found after this deadline, because they need no request.
 	ctx, cancel := context.WithTimeout(d.r.Context(), d.lookUps)
 	defer cancel()
 	began := time.Now()

@@ -31,8 +31,8 @@ func setDownloadHeaders(w http.ResponseWriter, contentType, filename string) {
 	w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": filename}))
 }
 
-// serveExport sends every record that a list would show, as lines of JSON. An export that
-// fails midway ends with a line that says why, and with a broken download.
+// serveExport downloads all records that match the query, as JSON lines. If it fails midway, it writes the error as the last
+// line and aborts the response.
 func serveExport(w http.ResponseWriter, r *http.Request) {
 	q, err := parseRequest(r.URL.Query())
 	begun := false
@@ -56,7 +56,7 @@ func serveExport(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// export reads one partition after the other, up to the ends that they have at the start.
+// export sends the records of each partition in turn, up to the end offsets at the time of the call.
 func export(r *http.Request, q listRequest, send func(lines []byte) error) error {
 	ctx, conn, err := visit.Client(r).Connect(r.Context())
 	if err != nil {

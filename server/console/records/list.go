@@ -142,8 +142,8 @@ func newListView(q listRequest, t *scan.Topic, p scan.Page) listView {
 	return l
 }
 
-// followCursor returns the end of what a live list has shown or skipped. A partition that
-// could not be read stays where it was.
+// followCursor returns the offsets from which a list with live updates continues: after all records shown or skipped. A
+// partition that could not be read keeps its previous offset.
 func followCursor(q listRequest, t *scan.Topic, p scan.Page) scan.Cursor {
 	to := slices.Clone(p.From)
 	for _, failed := range p.Failed {

@@ -11,8 +11,8 @@ import (
 	"strandline/server/console/visit"
 )
 
-// shownBytesMax bounds each field on a record's page. It is twice what a topic takes by
-// default. A download has no such bound.
+// shownBytesMax limits how much of each field a record's page shows. It is about twice the default max.message.bytes.
+// Downloads are not limited.
 const shownBytesMax = 2 << 20
 
 // recordView is the data of record.html.

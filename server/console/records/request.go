@@ -127,7 +127,7 @@ func (q listRequest) isolation() string {
 // NewestFirst reports the order of the rows. It is the same on all pages of a list.
 func (q listRequest) NewestFirst() bool { return q.From == "end" }
 
-// scanQuery returns the query for the page, apart from its filter and a first page's cursor.
+// scanQuery returns the scan.Query for this page. The caller adds the filter and, on the first page, the start offsets.
 func (q listRequest) scanQuery() scan.Query {
 	s := scan.Query{
 		From: q.before, Backward: q.before != nil || q.after == nil && q.NewestFirst(), Floor: q.since,

@@ -14,13 +14,12 @@ const comparisonsMax = 4 << 20
 // diffLine is a line of a diff. Sign is "-", "+" or " ".
 type diffLine struct{ Sign, Text string }
 
-// linesOf indents a schema that is JSON, unless deep nesting would blow it up.
+// linesOf splits a schema into lines. JSON is indented first, unless deep nesting would make the result too large.
 func linesOf(schema string) []string {
 	return strings.Split(strings.TrimSpace(strings.ReplaceAll(output.IndentJSON(schema), "\r\n", "\n")), "\n")
 }
 
-// diff keeps a longest common subsequence of the lines. A comma at the end of a line is no
-// difference, since it only says that something follows.
+// diff returns a line diff based on a longest common subsequence. It ignores trailing commas when comparing lines.
 func diff(before, after []string) (lines []diffLine) {
 	same := func(a, b string) bool { return strings.TrimSuffix(a, ",") == strings.TrimSuffix(b, ",") }
 	var tail []diffLine

@@ -48,7 +48,7 @@ func ExplainError(err error) error {
 	return &page.StatusError{Status: status, Err: errors.New(client.DescribeError(serde.Explain(err)))}
 }
 
-// topicOf returns the topic with the ACLs that guard a subject.
+// topicOf returns the topic whose ACLs control access to a subject.
 func topicOf(subject string) string {
 	if topic, ok := strings.CutSuffix(subject, "-key"); ok {
 		return topic
@@ -56,9 +56,8 @@ func topicOf(subject string) string {
 	return strings.TrimSuffix(subject, "-value")
 }
 
-// readableSubjects drops the subjects that the user may not read. The cluster's own registry does that
-// by itself. Another one sees only the console's login, so the same rule is applied here:
-// a subject needs Describe on its topic.
+// readableSubjects keeps the subjects on whose topic the user has Describe permission. The built-in registry applies that rule
+// itself, but an external registry sees only the console's login, so its subjects are filtered here.
 func readableSubjects(r *http.Request, subjects []string) ([]string, error) {
 	if visit.FromRequest(r).OtherRegistry == nil || len(subjects) == 0 {
 		return subjects, nil

@@ -202,7 +202,7 @@ func (s *subjectView) load(ctx context.Context, registry *sr.Client, version, ag
 	return nil
 }
 
-// referenceLines lets a diff show a reference that has moved to another version.
+// referenceLines renders a schema's references as text lines, so that a diff shows changes to them.
 func referenceLines(s sr.SubjectSchema) (lines []string) {
 	for _, ref := range s.References {
 		lines = append(lines, fmt.Sprintf("// reference %s: subject %s, version %d", ref.Name, ref.Subject, ref.Version))

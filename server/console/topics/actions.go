@@ -18,7 +18,7 @@ import (
 const (
 	// confirmField holds the topic's name as the user typed it.
 	confirmField = "confirm"
-	// actionTimeout is the commands' default. Creating many partitions outlasts a page's limit.
+	// actionTimeout equals the command line's default timeout. Creating many partitions can exceed the usual page timeout.
 	actionTimeout = 30 * time.Second
 )
 

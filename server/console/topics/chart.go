@@ -63,7 +63,7 @@ type chartRow struct {
 	Spans []span
 }
 
-// span is a part of a row. It stands for the offsets from From to Last, or for Bytes if those are not 0.
+// span is one bar in a chart row. It represents the offsets From to Last, or a size if Bytes is not 0.
 type span struct {
 	legendEntry
 	From, Last, Bytes int64
@@ -130,7 +130,7 @@ func newSpan(k spanKind, from, to float64) span {
 
 func roundPercent(percent float64) float64 { return math.Round(100*percent) / 100 }
 
-// offsetSpan returns the span from one offset to before another, or the zero span.
+// offsetSpan returns the chart bar for the offsets [from, to), or the zero span if that range is empty.
 func (s *offsetChart) offsetSpan(k spanKind, from, to int64) span {
 	if to <= from {
 		return span{}
@@ -145,7 +145,8 @@ func (s *offsetChart) addRow(name string, spans ...span) {
 	s.Height += rowHeight
 }
 
-// addCompaction divides the offsets below end by bytes, because dead records lie among live ones.
+// addCompaction adds the chart's compaction row. It splits the range below end in proportion to the live, dead and unexamined
+// bytes, because removable records have no offset range of their own.
 func (s *offsetChart) addCompaction(live, dead, unexamined, end int64) {
 	share := func(k spanKind, before, bytes int64) span {
 		if bytes <= 0 {

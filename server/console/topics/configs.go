@@ -19,8 +19,8 @@ import (
 	"strandline/server/console/visit"
 )
 
-// The form of configs has a field for each key, and another with each override as it was
-// shown. So it changes only what the user has edited, whatever others change meanwhile.
+// The config form has an input for each key, and a second field with the override that was originally shown. Comparing the two
+// applies only the user's edits, and preserves concurrent changes by others.
 const (
 	valueField = "value."
 	shownField = "shown."

@@ -63,7 +63,7 @@ var groupTable = page.Listing[*consumingGroup]{
 	},
 }
 
-// topicView is a topic's first tab. Err is set if only the groups are known.
+// topicView is the data of a topic's Partitions tab. Err is set if only its consumer groups could be loaded.
 type topicView struct {
 	heading
 	Gaps       missingData
@@ -121,8 +121,8 @@ func servePartitions(w http.ResponseWriter, r *http.Request, h heading) {
 	render(w, r, "partitions.html", h.Name, nil, v)
 }
 
-// writePath returns the topic's write.path. It sends DescribeConfigs only without the status. With
-// the status the page refreshes itself, and each denial would be a line in the audit log.
+// writePath returns the topic's write.path. It sends DescribeConfigs only if the topic's status is unavailable: a page with a
+// status refreshes itself, and every denied request would add a line to the audit log.
 func writePath(r *http.Request, name string, status report.Topic, ask bool) string {
 	if ask {
 		settings, _ := topic.ReadSettings(r.Context(), visit.Client(r), name) // the tab of the configs explains a failure
@@ -173,7 +173,7 @@ func partitionRows(t report.Topic, readers []*consumingGroup) []partitionRow {
 	return rows
 }
 
-// summarize sums all partitions. The legend explains the rows that any of them has.
+// summarize computes the totals over all partitions, and the legend for the rows that their charts use.
 func (v *topicView) summarize(rows []partitionRow) {
 	v.Troubles = map[string]int{}
 	lanes := map[string]bool{}

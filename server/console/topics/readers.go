@@ -15,7 +15,7 @@ import (
 // consumingGroup is a group that has committed offsets in a topic.
 type consumingGroup struct {
 	Group, State string
-	Table        bool   // the group shows the position of the topic's table
+	Table        bool   // the group tracks the progress of the topic's Iceberg table
 	Mark         string // the letter that labels the group in the offset charts
 	Lag          output.OptionalInt
 	Partial      bool   // the lag of some partitions is unknown

@@ -47,8 +47,8 @@ func parseTrimForm(form url.Values) (t topic.TrimOptions, flags []string, err er
 	return t, append(flags, "--before", t.Before), err
 }
 
-// serveTrim shows the form that deletes records, and a preview once they are chosen. A POST
-// deletes the previewed records in its body; its URL only feeds the command shown.
+// serveTrim shows the form that deletes records, and a preview once they are chosen. A POST deletes the records listed in its
+// body; the URL is used only to show the equivalent command.
 func serveTrim(w http.ResponseWriter, r *http.Request, h heading) {
 	v := struct {
 		actionForm

@@ -58,7 +58,7 @@ type view struct {
 	Visit               visit.Visit
 }
 
-// HoldsUploads reports whether a producer's transaction keeps segments from the store.
+// HoldsUploads reports whether a producer's open transaction blocks the upload of segments.
 func (v view) HoldsUploads(producer int64) bool {
 	return slices.ContainsFunc(v.Held, func(h page.HeldUpload) bool { return int64(h.ProducerID) == producer })
 }

@@ -31,8 +31,8 @@ func hungDisks(w Watchdog, dirs []string) prometheus.Collector {
 	}}
 }
 
-// WithHungDisks adds strandline_disk_hung to a node's other metrics. It leaves those out
-// if they are stuck behind a disk, so that a scrape still shows the hang.
+// WithHungDisks adds strandline_disk_hung to a node's other metrics. If gathering those blocks on a hung disk, they are
+// omitted, so that the scrape still reports the hang.
 func WithHungDisks(others prometheus.Gatherer, w Watchdog, dirs []string) prometheus.Gatherer {
 	own := prometheus.NewRegistry()
 	own.MustRegister(hungDisks(w, dirs))

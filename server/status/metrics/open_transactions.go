@@ -43,7 +43,7 @@ func openTransactions(r *status.Reporter) prometheus.Collector {
 			if _, leads := p.Leading(); !leads || count == 0 {
 				continue
 			}
-			// A deleted topic's partition could share its labels with a new topic's.
+			// Skip deleted topics: their labels could collide with those of a new topic of the same name.
 			if _, exists := img.TopicByID(p.TopicPartition().Topic); exists {
 				age := max(0, now.Sub(oldest.Since))
 				all, longest = append(all, held{p, age}), max(longest, age)

@@ -24,8 +24,8 @@ var (
 	tierCompactionRecords = desc("strandline_remote_compaction_records_removed_total", "Records that rewrites removed from the tier.")
 )
 
-// TierCompaction sums over partitions, so that no limit of series can hide an
-// overdue one. The status responses name the partitions.
+// TierCompaction exports the metrics of remote segment compaction. They are aggregated over partitions, so that the limit on
+// time series cannot hide an overdue partition. The status responses name the partitions.
 func TierCompaction(compactor *tiercompaction.Compactor) prometheus.Collector {
 	return collector{[]*prometheus.Desc{
 		tierCompactionBytes, tierCompactionPartitions, tierCompactionOverdue, tierCompactionFailing, tierCompactionFailures,

@@ -23,8 +23,8 @@ var (
 // topicBytes are the sums over a topic's hosted partitions.
 type topicBytes struct{ in, out, local, remote int64 }
 
-// topicSums sums the partitions' counters at each scrape, so requests look
-// up no label and a deleted topic leaves no series.
+// topicSums aggregates partition counters by topic at scrape time. Requests thus need no label lookup, and the metrics of a
+// deleted topic disappear.
 type topicSums struct {
 	mu       sync.Mutex
 	topics   map[string]topicBytes // as of the last scrape

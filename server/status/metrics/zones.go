@@ -20,7 +20,7 @@ var (
 	zonePrice = desc("strandline_zone_price_dollars", "remote.price.zone.traffic.per.gib. Absent without broker.rack.")
 )
 
-// Zones reports this broker's bytes between zones.
+// Zones exports the bytes that this broker transfers between availability zones.
 func Zones(r *status.Reporter) prometheus.Collector {
 	return collector{[]*prometheus.Desc{zoneBytes, topicZoneBytes, zonePrice}, func(out sampleWriter) {
 		if !r.Serving() || r.Broker.Rack == "" {

@@ -20,9 +20,8 @@ var ErrInjected = errors.New("injected")
 type Rule struct {
 	// Verb to match; empty: all.
 	Verb objstore.Verb
-	// Key is a pattern as of path.Match, in which * also matches slashes at
-	// the end of a pattern; empty: all. Delete matches if one key does, List by
-	// its prefix.
+	// Key is a path.Match pattern, except that a trailing * also matches slashes. An empty Key matches everything. Delete
+	// matches if any of its keys does, and List matches by its prefix.
 	Key string
 	// From and Count choose among the matching calls, counted from 0: those
 	// in [From, From+Count). Count 0: all from From on.

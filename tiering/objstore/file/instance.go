@@ -34,7 +34,7 @@ func newTempDir(fs disk.FS, root string) (i *tempDir, err error) {
 		if !errors.Is(err, disk.ErrLocked) {
 			break
 		}
-		// Retry: a concurrent Open took the lock file for stale before this process had locked it.
+		// Retry: a concurrent Open mistook the lock file for a stale one before this process had locked it.
 	}
 	return i, err
 }

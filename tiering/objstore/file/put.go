@@ -144,8 +144,8 @@ func (s *Store) publish(tmp, key string, ifAbsent bool) error {
 	return nil
 }
 
-// durableExistsError answers that the key is taken, once that is durable (F2): the
-// caller may be retrying a Put of its own whose sync failed.
+// durableExistsError syncs the existing object's folders and then returns ErrExists (F2). The sync is needed because the
+// caller may be retrying its own Put, whose sync failed.
 func (s *Store) durableExistsError(key string) error {
 	if info, err := s.fs.Stat(s.path(key)); err == nil && info.Dir {
 		return s.newError(objstore.VerbPut, key, objstore.ErrInvalidKey, errors.New("the key is a folder of other keys"))

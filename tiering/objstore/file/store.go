@@ -22,8 +22,8 @@ type Config struct {
 	FS disk.FS
 	// Dir is the root, an absolute path; it is made if missing.
 	Dir string
-	// ReadOnly refuses writes, and creates and removes nothing. A reader may run as another
-	// user, and its folders would lock the writer out.
+	// ReadOnly rejects writes, and keeps the store from creating or removing anything. A reader may run as another user, and
+	// the writer could not use folders created by that user.
 	ReadOnly bool
 }
 
@@ -42,9 +42,8 @@ type Store struct {
 	err    error // the result of Close
 }
 
-// Open opens the store, making its root where it is missing, and removes the
-// leftovers of dead instances. A folder that cannot be used is an error of each
-// call until it can.
+// Open opens the store, creates its root if needed, and removes temporary files left by dead processes. If the folder is
+// unusable, every call fails until it becomes usable.
 func Open(cfg Config) *Store {
 	s := &Store{fs: cfg.FS, root: path.Clean(cfg.Dir), readOnly: cfg.ReadOnly}
 	_ = s.ensureReady(objstore.VerbList)
@@ -253,8 +252,7 @@ type entry struct {
 	info disk.Info
 }
 
-// walk yields the objects in a folder, given with its slash, in the order of
-// their keys, and returns false when it is to end.
+// walk yields the objects under folder, which ends in a slash, in key order. It returns false if the listing must stop.
 func (s *Store) walk(ctx context.Context, folder, prefix, after string, yield func(objstore.Info, error) bool) bool {
 	if err := s.checkCall(ctx, objstore.VerbList); err != nil {
 		yield(objstore.Info{}, err)
@@ -313,8 +311,8 @@ func (s *Store) entries(folder, prefix, after string) ([]entry, error) {
 	return entries, nil
 }
 
-// candidates returns the names in a folder that may match. A folder on the way to the prefix
-// is not read, because it may have an entry for every topic.
+// candidates returns the names in folder that may match prefix. Ancestors of the prefix's folder are not listed, because they
+// may have an entry for every topic.
 func (s *Store) candidates(folder, prefix string) ([]string, error) {
 	if rest, ok := strings.CutPrefix(prefix, folder); ok {
 		if name, _, whole := strings.Cut(rest, "/"); whole && objstore.ValidateKey(folder+name) == nil {

@@ -76,8 +76,8 @@ func (s *Store) deleteOne(ctx context.Context, key string) error {
 	return s3proto.IgnoreNotFound(s.wrapError(ctx, objstore.VerbDelete, key, err))
 }
 
-// deleteMany is one request, with a Content-MD5 always. minio-go keeps silent
-// about keys that the store refuses as "InvalidArgument"; ours are valid.
+// deleteMany deletes keys in one request, which always carries a Content-MD5. minio-go does not report keys that the store
+// rejects with "InvalidArgument", but the keys were validated beforehand.
 func (s *Store) deleteMany(ctx context.Context, keys []string, _ s3proto.Checksum) error {
 	objects := func(yield func(miniogo.ObjectInfo) bool) {
 		for _, key := range keys {

@@ -16,8 +16,7 @@ func isExists(err error) bool { return errors.Is(err, objstore.ErrExists) }
 
 func testList(t *testing.T, o Options, s objstore.Store) {
 	require.Empty(t, list(t, s, key(s, ""), ""))
-	// In the order of bytes: '-' < '.' < '/' < '0', which no tree of folders
-	// gives by itself.
+	// The names are in byte order ('-' < '.' < '/' < '0'), which differs from the order of a directory walk.
 	names := []string{"a-b", "a.b", "a/b/c", "a/b/d", "a/c", "a0", "b", "c/1", "c/10", "c/2"}
 	if o.Folders {
 		names = names[2:]

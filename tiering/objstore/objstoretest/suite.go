@@ -94,7 +94,7 @@ var briefTests = []string{
 func key(s objstore.Store, parts ...string) string { return s.Location().Key(parts...) }
 
 func seededBytes(n int64, seed uint64) []byte {
-	// A key stream is made in assembly, which the race detector does not slow down.
+	// AES generates the bytes because it runs in assembly, which the race detector does not slow down.
 	block, _ := aes.NewCipher(binary.BigEndian.AppendUint64(make([]byte, 8), seed)) // the key's size is valid
 	b := make([]byte, n)
 	cipher.NewCTR(block, make([]byte, aes.BlockSize)).XORKeyStream(b, b)

@@ -7,9 +7,8 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// Reader is the request body given to a client library: seekable, so that it asks
-// for the length without reading, and nothing else, so that it is read in one
-// pass. It remembers why reading failed.
+// Reader is the request body given to an S3 client library. It offers only Read and Seek, so the library can find its length
+// without reading it, and then reads it in one pass. It remembers why reading failed.
 type Reader struct {
 	io.ReadSeeker
 	size, read int64

@@ -11,8 +11,8 @@ import (
 // Checksum says which checksum goes with an upload for the store to verify.
 type Checksum string
 
-// The checksums. CRC32C costs no pass over a body whose checksum is known; SHA256
-// and MD5 need one of their own; None leaves verification to the network.
+// The upload checksums. CRC32C needs no extra read of a body whose checksum is known, while SHA256 and MD5 do. With None, only
+// the transport protects the data.
 const (
 	ChecksumAuto   Checksum = "auto" // the first of CRC32C, MD5, SHA256 and None that the store takes
 	ChecksumCRC32C Checksum = "crc32c"

@@ -7,25 +7,25 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// dialect is what a session has learned about its store from the answers so far.
-// The zero value of each field but checksum describes AWS.
+// dialect records which S3 features a store supports, as learned from its responses. Except for checksum, the zero value of
+// each field describes AWS.
 type dialect struct {
 	// checksum goes with uploads. It is never ChecksumAuto.
 	checksum Checksum
 	// crcIgnored: the store accepted a CRC32C and did not confirm it.
 	crcIgnored bool
-	// partsForm and deleteForm are positions in partsForms and deleteForms.
+	// partsForm and deleteForm are the indexes of the checksums in use, in the results of partsForms and deleteForms.
 	partsForm, deleteForm int
 	// plainHead: the store refuses a HEAD that asks for the checksum.
 	plainHead  bool
 	conditions conditionalWriteSupport
 	versioning versioning
-	// versionIDs: the answer to an upload named a version. Garage does that
-	// without keeping any, so it counts only while versioning is unreadable.
+	// versionIDs is true if an upload's response had a version id. Garage sends one without keeping versions, so this is used
+	// only if the bucket's versioning status cannot be read.
 	versionIDs bool
 }
 
-// conditionalWriteSupport says what a store does with If-None-Match, as the verb for a warning.
+// conditionalWriteSupport is how a store treats If-None-Match. Its values are inserted into a warning message.
 type conditionalWriteSupport string
 
 const (
@@ -49,9 +49,8 @@ type putForm struct {
 	conditional bool
 }
 
-// putForms lists the ways to send a PUT, in the order in which they are tried.
-// The first one is repeated before any that protects less, so that a single stray
-// refusal costs neither the checksum nor the condition.
+// putForms lists the combinations of checksum and If-None-Match headers to try for a PUT, in order. The first is tried again
+// before any weaker one, so that one spurious rejection does not disable the checksum or the condition.
 func (d dialect) putForms(configured Checksum, ifAbsent bool) []putForm {
 	sums := []Checksum{d.checksum, d.checksum}
 	if configured == ChecksumAuto {
@@ -94,7 +93,7 @@ func deleteForms(configured Checksum) []Checksum {
 	return []Checksum{ChecksumMD5}
 }
 
-// traits puts the dialect into words for the operator.
+// traits describes the store's detected capabilities and shortcomings for the operator.
 func (d dialect) traits(c Config) objstore.Traits {
 	t := objstore.Traits{Checksum: string(d.checksum), Unconditional: d.conditions != conditionsWork}
 	warn := func(applies bool, text string) {

@@ -135,8 +135,8 @@ func (a ErrorResponse) diagnose() (errorDiagnosis, bool) {
 	return v, ok
 }
 
-// IgnoreNotFound is err, unless it only says that there is nothing to delete: S3 does
-// not say so, but others do.
+// IgnoreNotFound returns nil if err means that the object to delete does not exist, and err otherwise. AWS S3 reports no such
+// error, but other stores do.
 func IgnoreNotFound(err error) error {
 	if errors.Is(err, objstore.ErrNotFound) {
 		return nil
@@ -149,8 +149,8 @@ func (a ErrorResponse) mentionsChecksum() bool {
 	return strings.Contains(text, "checksum") || strings.Contains(text, "md5")
 }
 
-// rejectsHeaders reports whether the same request may pass with other headers. Stores
-// word that in many ways, so every refusal counts that names no other cause.
+// rejectsHeaders reports whether the request might succeed with other headers. Stores word that error in many ways, so any
+// rejection without another known cause counts.
 func (a ErrorResponse) rejectsHeaders() bool {
 	v, _ := a.diagnose()
 	if errors.Is(v.class, objstore.ErrAccess) {

@@ -23,9 +23,8 @@ func (e nonS3ResponseError) Error() string {
 	return fmt.Sprintf("the answer has status %d, but is no result of S3: %s", e.status, e.what)
 }
 
-// CheckWriteResponse fails where the answer to a write lacks its proof: the ETag, or
-// the id of a new upload. S3 sends status 200 before it completes an upload, and the
-// client libraries take a body that ends early as success.
+// CheckWriteResponse returns an error if proof, the ETag or upload id in the response to a write, is empty. S3 sends status
+// 200 before it completes an upload, and the client libraries treat a truncated response body as success.
 func (s *Session) CheckWriteResponse(op objstore.Verb, key, proof string) error {
 	if proof != "" {
 		return nil

@@ -10,13 +10,13 @@ import (
 	"strings"
 )
 
-// pageBytesMax is several times what 10,000 entries with the longest keys take.
+// pageBytesMax limits one page of a listing. It is several times the size of 10,000 entries with the longest keys.
 const pageBytesMax = 128 << 20
 
 type listingKey struct{}
 
-// listingChecker checks the pages of one listing of objects or uploads. The client libraries take
-// some pages that are cut short for the last one, and follow a token that repeats for ever.
+// listingChecker validates the pages of one listing of objects or uploads. Without it, the client libraries mistake some
+// truncated pages for the last page, and loop forever on a repeated continuation token.
 type listingChecker struct {
 	// followed holds the tokens and markers of the pages so far, and ends holds their last entries.
 	followed, ends map[listPosition]bool

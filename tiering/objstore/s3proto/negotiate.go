@@ -13,9 +13,8 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// DriverCalls are the driver's calls whose form differs between stores. Each sends one
-// request and returns an error made by Session.WrapError. The session chooses the
-// form, and tries another after a refusal.
+// DriverCalls are the driver's requests whose accepted headers differ between stores. Each sends one request and returns an
+// error made by Session.WrapError. The session chooses the headers, and tries others after a rejection.
 type DriverCalls struct {
 	// Put returns the CRC32C header of the answer.
 	Put       func(ctx context.Context, w PutRequest) (crc string, err error)
@@ -109,8 +108,8 @@ func (s *Session) put(ctx context.Context, key string, body objstore.Body, o obj
 	return s.CompareChecksum(objstore.VerbPut, key, form.checksum, crc, o.CRC32C)
 }
 
-// checkAbsent stands in for If-None-Match. It protects an object that is there
-// already, but does not decide a race.
+// checkAbsent fails if key exists, for stores without If-None-Match. It protects an existing object, but not against a
+// concurrent PUT.
 func (s *Session) checkAbsent(ctx context.Context, key string) error {
 	if _, err := s.Head(ctx, key); err != nil {
 		return IgnoreNotFound(err)
@@ -138,8 +137,7 @@ func (s *Session) HandleMultipartError(used Checksum, err error) error {
 	return fmt.Errorf("%w: %w", objstore.ErrRestartUpload, err)
 }
 
-// Complete runs a driver's CompleteMultipartUpload. Some stores take a condition
-// on a PUT and refuse it here.
+// Complete runs a driver's CompleteMultipartUpload. It handles stores that accept If-None-Match on a PUT but reject it here.
 func (s *Session) Complete(ctx context.Context, u objstore.Upload, o objstore.PutOptions, send func(ifNoneMatch bool) error) error {
 	if o.IfAbsent && s.currentDialect().conditions == conditionsWork {
 		if err := send(true); !headersRejected(err) {
@@ -187,7 +185,7 @@ func (s *Session) Delete(ctx context.Context, keys ...string) error {
 	return nil
 }
 
-// deleteBatch tries each form of DeleteObjects, and last a DELETE for each key.
+// deleteBatch tries DeleteObjects with each candidate checksum, and falls back to one DELETE per key.
 func (s *Session) deleteBatch(ctx context.Context, keys []string) (err error) {
 	forms, i := deleteForms(s.Config.Checksum), s.currentDialect().deleteForm
 	for ; i < len(forms); i++ {
@@ -212,7 +210,7 @@ func lacksDeleteObjects(err error) bool {
 		errors.As(err, &page) && page.status == http.StatusNotFound
 }
 
-// deletesInFlight lets a batch of single DELETEs fit the deadline of one request.
+// deletesInFlight is how many single-key DELETEs run in parallel, so that a batch fits the deadline of one request.
 const deletesInFlight = 16
 
 func (s *Session) deleteEach(ctx context.Context, keys []string) error {
@@ -233,7 +231,7 @@ func (s *Session) Inspect(ctx context.Context, key string, content []byte, conte
 	return cmp.Or(s.inspectConditions(ctx, key, objstore.NewBytesBody(content), o), s.inspectVersioning(ctx))
 }
 
-// inspectConditions sends a conditional PUT that has to fail.
+// inspectConditions tests whether the store honours If-None-Match, by sending a conditional PUT for an existing key.
 func (s *Session) inspectConditions(ctx context.Context, key string, body objstore.Body, o objstore.PutOptions) (err error) {
 	for i, form := range s.currentDialect().putForms(s.Config.Checksum, true) {
 		err = s.put(ctx, key, body, o, form, i > 0)

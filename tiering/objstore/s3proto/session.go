@@ -160,8 +160,8 @@ func DecodeKey(key string, encoded bool) (string, error) {
 	return url.QueryUnescape(key)
 }
 
-// StartAfter is the start-after parameter of a listing. Garage lists nothing if it
-// lies before the prefix, where it excludes no key anyway.
+// StartAfter returns the start-after parameter of a listing. A value that sorts before prefix is dropped: it would exclude no
+// key, and it makes Garage list nothing.
 func StartAfter(prefix, after string) string {
 	if after < prefix {
 		return ""

@@ -90,9 +90,8 @@ func (s *Session) withCRC(key string, body objstore.Body, o objstore.PutOptions)
 	return o, nil
 }
 
-// CompareChecksum checks what the store says it has computed; got is "" where it says
-// nothing. Such a store has verified nothing: auto changes to MD5, and crc32c gets a
-// warning.
+// CompareChecksum compares the checksum in the store's response, got, with want. An empty got means that the store verified
+// nothing: the checksum setting auto then switches to MD5, and the setting crc32c produces a warning.
 func (s *Session) CompareChecksum(op objstore.Verb, key string, sent Checksum, got string, want uint32) error {
 	switch {
 	case !sent.IsCRC(), got == "" && op == objstore.VerbComplete: // the checksum of each part was already compared
@@ -120,8 +119,8 @@ func (c Checksum) Metadata(o objstore.PutOptions) map[string]string {
 	return map[string]string{CRCMetadata: EncodeCRC(o.CRC32C)}
 }
 
-// KnownCRC is the CRC32C of a whole object by its checksum header, unless that is
-// a checksum of parts' checksums, or else by its metadata.
+// KnownCRC returns an object's CRC32C from its checksum header. If the header is missing or is a composite of the parts'
+// checksums, it uses the object's user metadata.
 func KnownCRC(header string, composite bool, metadata string) (crc uint32, known bool) {
 	if !composite {
 		crc, known = DecodeCRC(header)

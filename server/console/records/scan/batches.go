@@ -93,15 +93,15 @@ func (s *scanner) scanResponse(ctx context.Context, r *partitionReader, answer *
 		}
 	}
 	if s.Backward && !r.dropped {
-		// Skip an offset gap before the first batch. That does not count as progress, since
-		// the next page would start with a small window again.
+		// Skip the offset gap before the first batch, but do not count that as progress: if the scan stopped here, the next
+		// page would start over with a small fetch range.
 		r.at = min(r.at, offset)
 	}
 }
 
-// adjustWindow chooses the next window of a backward scan, and reports whether the batches reach
-// r.at. Kafka only reads forwards, so batches that end earlier are of no use yet. The
-// window then shrinks, and a window of one offset always reaches.
+// adjustWindow sets how many offsets before r.at the next Fetch of a backward scan starts, and reports whether batches extend
+// to r.at. Kafka only reads forwards, so batches that end earlier cannot be used yet. The distance then shrinks; a distance of
+// one offset always succeeds.
 func (r *partitionReader) adjustWindow(batches []batch, bytes int) bool {
 	first, next := batches[0].first, batches[len(batches)-1].next
 	fitting := max(1, int64(0.9*float64(next-first)*float64(r.bytes)/float64(max(bytes, int(r.bytes)/16))))
@@ -147,7 +147,7 @@ func (s *scanner) scanBatch(r *partitionReader, b batch) {
 	r.rank = max(r.rank, s.inScanOrder(b.MaxTimestamp()))
 }
 
-// admitRecord ranks the next record of r, and drops it unless the page has room.
+// admitRecord computes the sort key of r's next record, and reports whether the record fits into the page.
 func (s *scanner) admitRecord(r *partitionReader, timestamp, first, last int64) bool {
 	if r.rank = max(r.rank, s.inScanOrder(timestamp)); !s.hasRoom(r) {
 		s.stopBefore(r, first, last)

@@ -6,9 +6,8 @@ import (
 	"errors"
 )
 
-// Cursor has an offset for each partition that is read, in the order of their numbers.
-// It points between that offset and the one before it. A partition that was added later
-// is at its start.
+// Cursor is a position in a topic: one offset for each scanned partition, in partition order. It points just before each
+// offset. A partition without an entry, because it was added later, is at its log start.
 type Cursor []int64
 
 // unknownOffset is the cursor entry of a partition whose lookup by timestamp failed.

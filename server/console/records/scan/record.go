@@ -8,7 +8,7 @@ import (
 	"strandline/broker/storage/recordbatch"
 )
 
-// Field is the beginning of a key, a value or a part of a header.
+// Field is a record's key, value, header name or header value, possibly truncated.
 type Field struct {
 	Bytes []byte // nil for null
 	Size  int    // bytes of the field before truncation

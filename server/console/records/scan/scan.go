@@ -18,8 +18,7 @@ import (
 const (
 	// BatchBytesMax bounds what one batch may decompress to.
 	BatchBytesMax = 32 << 20
-	// A Fetch asks for this much in all, and for this much of one partition. A broker
-	// exceeds both to send one whole batch.
+	// The byte limits of a Fetch, in total and per partition. A broker exceeds both if needed to send one whole batch.
 	fetchBytesMax, partitionBytesMax = 4 << 20, 1 << 20
 )
 
@@ -36,8 +35,8 @@ type Query struct {
 	Count    int    // records in a page, at least 1
 	Keep     RecordLimits
 
-	// A scan that has made progress ends after Bytes, or after Time unless that is 0.
-	// Bytes count as they are fetched or as they decompress, whichever is more.
+	// Bytes and Time (0: unlimited) limit a scan, but end it only once it has made progress. Bytes counts the fetched or the
+	// decompressed size, whichever is larger.
 	Bytes int64
 	Time  time.Duration
 }
@@ -83,8 +82,8 @@ type rankedRecord struct {
 	reader *partitionReader
 }
 
-// scanner collects the records of the lowest ranks. A rank is a timestamp, negated in a
-// backward scan, and raised where that would change the order within a partition.
+// scanner fills a page with the records that have the lowest sort keys (ranks). A rank is the record's timestamp, negated in a
+// backward scan, and raised if necessary to keep the offset order within a partition.
 type scanner struct {
 	Query
 	readers []*partitionReader
@@ -151,7 +150,7 @@ func (s *scanner) inScanOrder(n int64) int64 {
 	return n
 }
 
-// precedes reports whether the next record of r may come before one that was found.
+// precedes reports whether r's next record may sort before other.
 func (s *scanner) precedes(r *partitionReader, other *rankedRecord) bool {
 	return r.rank < other.rank || r.rank == other.rank && s.inScanOrder(int64(r.Partition-other.Partition)) < 0
 }
@@ -235,7 +234,7 @@ func (s *scanner) add(r *partitionReader, record Record) {
 	s.trim(s.Count)
 }
 
-// trim leaves the records beyond count to the next page.
+// trim keeps the first count records found, and leaves the rest for the next page.
 func (s *scanner) trim(count int) {
 	for len(s.found) > count {
 		last := s.found[len(s.found)-1]
@@ -244,7 +243,7 @@ func (s *scanner) trim(count int) {
 	}
 }
 
-// stopBefore ends r's part of this page before the offsets first to last.
+// stopBefore stops reading r for this page, and leaves the offsets first to last for the next page.
 func (s *scanner) stopBefore(r *partitionReader, first, last int64) {
 	if r.dropped, r.at = true, first; s.Backward {
 		r.at = last + 1

@@ -100,8 +100,7 @@ func normalizeLeaderError(err error) error {
 	return err
 }
 
-// Seek returns the cursor at a position. A scan moves an offset outside a log to the
-// nearer end of that log.
+// Seek returns each partition's offset at the given position. Scan later clamps offsets to the range of each log.
 func (t *Topic) Seek(ctx context.Context, to client.Position) Cursor {
 	c := make(Cursor, len(t.Logs))
 	var found kadm.ListedOffsets
