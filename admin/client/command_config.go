@@ -20,25 +20,25 @@ import (
 	"strandline/metadata/config"
 )
 
-// keySetter applies the value of one key of a --command-config file.
-type keySetter func(c *Flags, cmd *cobra.Command, value string) error
+// configKeySetter applies the value of one key of a --command-config file.
+type configKeySetter func(c *Flags, cmd *cobra.Command, value string) error
 
 // keySetters are the Kafka client settings that take effect.
-var keySetters = map[string]keySetter{
+var keySetters = map[string]configKeySetter{
 	"bootstrap.servers":       setBootstrap,
 	"metadata.broker.list":    setBootstrap, // librdkafka's alias of bootstrap.servers
-	"client.id":               textSetter(kgo.ClientID),
-	"client.rack":             textSetter(kgo.Rack),
+	"client.id":               stringOptionSetter(kgo.ClientID),
+	"client.rack":             stringOptionSetter(kgo.Rack),
 	"default.api.timeout.ms":  setTimeout,
-	"request.timeout.ms":      millisSetter(100*time.Millisecond, 15*time.Minute, kgo.RequestTimeoutOverhead),
-	"connections.max.idle.ms": millisSetter(100*time.Millisecond, 15*time.Minute, kgo.ConnIdleTimeout),
-	"metadata.max.age.ms":     millisSetter(time.Second, time.Hour, kgo.MetadataMaxAge),
+	"request.timeout.ms":      durationOptionSetter(100*time.Millisecond, 15*time.Minute, kgo.RequestTimeoutOverhead),
+	"connections.max.idle.ms": durationOptionSetter(100*time.Millisecond, 15*time.Minute, kgo.ConnIdleTimeout),
+	"metadata.max.age.ms":     durationOptionSetter(time.Second, time.Hour, kgo.MetadataMaxAge),
 
-	"acks":                flagSetter("acks", "all", "-1", "1", "0"),
-	"compression.type":    flagSetter("compression", CodecNames...),
-	"compression.codec":   flagSetter("compression", CodecNames...),
+	"acks":                flagDefaultSetter("acks", "all", "-1", "1", "0"),
+	"compression.type":    flagDefaultSetter("compression", CodecNames...),
+	"compression.codec":   flagDefaultSetter("compression", CodecNames...),
 	"delivery.timeout.ms": onlyForCommand("produce", setTimeout),
-	"linger.ms":           millisSetter(0, time.Minute, kgo.ProducerLinger),
+	"linger.ms":           durationOptionSetter(0, time.Minute, kgo.ProducerLinger),
 	"enable.idempotence": choiceSetter([]string{"true", "false"}, func(c *Flags, value string) {
 		if value == "false" {
 			c.fileOptions = append(c.fileOptions, kgo.DisableIdempotentWrite())
@@ -46,14 +46,14 @@ var keySetters = map[string]keySetter{
 	}),
 
 	"group.id":                  onlyForCommand("consume", setGroup),
-	"auto.offset.reset":         flagSetter("offset", slices.Concat(earliestWords, latestWords)...),
-	"fetch.max.bytes":           bytesSetter(1, kgo.FetchMaxBytes),
-	"fetch.min.bytes":           bytesSetter(0, kgo.FetchMinBytes),
-	"max.partition.fetch.bytes": bytesSetter(1, kgo.FetchMaxPartitionBytes),
-	"fetch.max.wait.ms":         millisSetter(10*time.Millisecond, time.Hour, kgo.FetchMaxWait),
-	"session.timeout.ms":        onlyForCommand("consume", millisSetter(100*time.Millisecond, time.Hour, kgo.SessionTimeout)),
-	"heartbeat.interval.ms":     onlyForCommand("consume", millisSetter(time.Millisecond, time.Hour, kgo.HeartbeatInterval)),
-	"isolation.level":           flagSetter("isolation-level", ReadUncommitted, ReadCommitted),
+	"auto.offset.reset":         flagDefaultSetter("offset", slices.Concat(earliestWords, latestWords)...),
+	"fetch.max.bytes":           byteSizeOptionSetter(1, kgo.FetchMaxBytes),
+	"fetch.min.bytes":           byteSizeOptionSetter(0, kgo.FetchMinBytes),
+	"max.partition.fetch.bytes": byteSizeOptionSetter(1, kgo.FetchMaxPartitionBytes),
+	"fetch.max.wait.ms":         durationOptionSetter(10*time.Millisecond, time.Hour, kgo.FetchMaxWait),
+	"session.timeout.ms":        onlyForCommand("consume", durationOptionSetter(100*time.Millisecond, time.Hour, kgo.SessionTimeout)),
+	"heartbeat.interval.ms":     onlyForCommand("consume", durationOptionSetter(time.Millisecond, time.Hour, kgo.HeartbeatInterval)),
+	"isolation.level":           flagDefaultSetter("isolation-level", ReadUncommitted, ReadCommitted),
 }
 
 // ineffectiveKeys are the Kafka client settings that no command uses.
@@ -258,7 +258,7 @@ func setFlagDefault(cmd *cobra.Command, flag, value string) error {
 	return nil
 }
 
-func onlyForCommand(command string, apply keySetter) keySetter {
+func onlyForCommand(command string, apply configKeySetter) configKeySetter {
 	return func(c *Flags, cmd *cobra.Command, value string) error {
 		if cmd.Name() != command {
 			return nil
@@ -267,8 +267,8 @@ func onlyForCommand(command string, apply keySetter) keySetter {
 	}
 }
 
-// flagSetter returns a setter that makes a key's value the default of a flag.
-func flagSetter(flag string, choices ...string) keySetter {
+// flagDefaultSetter returns a setter that makes a key's value the default of a flag.
+func flagDefaultSetter(flag string, choices ...string) configKeySetter {
 	return func(_ *Flags, cmd *cobra.Command, value string) error {
 		value = strings.ToLower(value)
 		if f := cmd.Flags().Lookup(flag); f != nil && !f.Changed && !slices.Contains(choices, value) {
@@ -278,7 +278,7 @@ func flagSetter(flag string, choices ...string) keySetter {
 	}
 }
 
-func choiceSetter(choices []string, set func(*Flags, string)) keySetter {
+func choiceSetter(choices []string, set func(*Flags, string)) configKeySetter {
 	return func(c *Flags, _ *cobra.Command, value string) error {
 		if value = strings.ToLower(value); !slices.Contains(choices, value) {
 			return fmt.Errorf("want %s", strings.Join(choices, " or "))
@@ -288,7 +288,7 @@ func choiceSetter(choices []string, set func(*Flags, string)) keySetter {
 	}
 }
 
-func textSetter[O kgo.Opt](option func(string) O) keySetter {
+func stringOptionSetter[O kgo.Opt](option func(string) O) configKeySetter {
 	return func(c *Flags, _ *cobra.Command, value string) error {
 		if value != "" {
 			c.fileOptions = append(c.fileOptions, option(value))
@@ -297,9 +297,9 @@ func textSetter[O kgo.Opt](option func(string) O) keySetter {
 	}
 }
 
-// numberSetter clamps a value to the range that the client library accepts. As in
+// clampedOptionSetter clamps a value to the range that the client library accepts. As in
 // Kafka, -1 means no limit.
-func numberSetter(least, most int64, option func(int64) kgo.Opt) keySetter {
+func clampedOptionSetter(least, most int64, option func(int64) kgo.Opt) configKeySetter {
 	return func(c *Flags, _ *cobra.Command, value string) error {
 		n, err := strconv.ParseInt(value, 10, 64)
 		switch {
@@ -313,12 +313,12 @@ func numberSetter(least, most int64, option func(int64) kgo.Opt) keySetter {
 	}
 }
 
-func millisSetter[O kgo.Opt](least, most time.Duration, option func(time.Duration) O) keySetter {
-	return numberSetter(least.Milliseconds(), most.Milliseconds(), func(n int64) kgo.Opt { return option(time.Duration(n) * time.Millisecond) })
+func durationOptionSetter[O kgo.Opt](least, most time.Duration, option func(time.Duration) O) configKeySetter {
+	return clampedOptionSetter(least.Milliseconds(), most.Milliseconds(), func(n int64) kgo.Opt { return option(time.Duration(n) * time.Millisecond) })
 }
 
-func bytesSetter[O kgo.Opt](least int64, option func(int32) O) keySetter {
-	return numberSetter(least, MaxLineBytes, func(n int64) kgo.Opt { return option(int32(n)) })
+func byteSizeOptionSetter[O kgo.Opt](least int64, option func(int32) O) configKeySetter {
+	return clampedOptionSetter(least, MaxLineBytes, func(n int64) kgo.Opt { return option(int32(n)) })
 }
 
 // MaxLineBytes limits one line that produce reads. It leaves room for topics with a raised

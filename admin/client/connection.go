@@ -107,7 +107,7 @@ func (conn *Connection) dial(ctx context.Context, _, address string) (_ net.Conn
 			conn.dialErr.Store(new(err))
 		}
 		if err != nil {
-			c.brokers.recordMiss(address)
+			c.brokers.recordNoResponse(address)
 		}
 		if err == nil || request.Err() == nil {
 			c.brokers.recordDialResult(address, err)
@@ -133,7 +133,7 @@ func (conn *Connection) dial(ctx context.Context, _, address string) (_ net.Conn
 		return nil, err
 	}
 	c.brokers.recordBrokers(meta.Brokers)
-	if onThisMachine(socket) {
+	if isLocalConnection(socket) {
 		c.cluster.local.Store(address, true)
 	}
 	return socket, nil
@@ -147,7 +147,7 @@ func (conn *Connection) handleDialError(ctx context.Context, address string, err
 		return err
 	}
 	if refused := c.security.diagnoseConnectError(ctx, address, err); refused != nil {
-		if all := c.brokers.recordRefusal(address, refused, c.Seeds); all || refused.everywhere {
+		if all := c.brokers.recordSecurityFailure(address, refused, c.Seeds); all || refused.everywhere {
 			conn.Abort(&ExplainedError{Err: refused})
 		}
 		err = refused
@@ -168,7 +168,7 @@ type hostPort string
 func (hostPort) Network() string  { return "tcp" }
 func (a hostPort) String() string { return string(a) }
 
-func onThisMachine(socket net.Conn) bool {
+func isLocalConnection(socket net.Conn) bool {
 	near, _ := socket.LocalAddr().(*net.TCPAddr)
 	far, _ := socket.RemoteAddr().(*net.TCPAddr)
 	return near != nil && far != nil && (far.IP.IsLoopback() || far.IP.Equal(near.IP))
@@ -215,8 +215,8 @@ func (c *Flags) runWithNewClient(ctx context.Context, deadline time.Time, do fun
 		return nil
 	case conn.Failure() != nil:
 		return conn.Failure()
-	case c.cluster.id() == "" && c.brokers.anyRefusal() != nil:
-		return &ExplainedError{Err: c.brokers.anyRefusal()}
+	case c.cluster.id() == "" && c.brokers.anySecurityFailure() != nil:
+		return &ExplainedError{Err: c.brokers.anySecurityFailure()}
 	case c.cluster.id() == "" && conn.lastClosedBy.Load() != nil && ctx.Err() == nil:
 		return cmp.Or(c.askDisconnectReason(ctx, *conn.lastClosedBy.Load()), err)
 	case errors.Is(ctx.Err(), context.DeadlineExceeded) && !errors.As(err, new(*ExplainedError)) && !errors.As(err, new(*kerr.Error)):

@@ -38,9 +38,9 @@ type brokerTracker struct {
 	refusals map[string]error
 }
 
-// recordRefusal records a broker's TLS or login failure. It reports whether every listed broker has refused, or
+// recordSecurityFailure records a broker's TLS or login failure. It reports whether every listed broker has refused, or
 // every seed if none is listed yet.
-func (b *brokerTracker) recordRefusal(address string, err error, seeds []string) bool {
+func (b *brokerTracker) recordSecurityFailure(address string, err error, seeds []string) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.refusals == nil {
@@ -52,8 +52,8 @@ func (b *brokerTracker) recordRefusal(address string, err error, seeds []string)
 	return !slices.ContainsFunc(seeds, func(seed string) bool { return b.refusals[withDefaultPort(seed)] == nil })
 }
 
-// anyRefusal returns any broker's recorded TLS or login failure, or nil.
-func (b *brokerTracker) anyRefusal() error {
+// anySecurityFailure returns any broker's recorded TLS or login failure, or nil.
+func (b *brokerTracker) anySecurityFailure() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, err := range b.refusals {
@@ -79,7 +79,7 @@ func (b *brokerTracker) hasSeveralBrokers() bool {
 	return len(b.listed) > 1
 }
 
-func (b *brokerTracker) recordMiss(address string) {
+func (b *brokerTracker) recordNoResponse(address string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.misses == nil {

@@ -154,11 +154,11 @@ func (s securityConfig) diagnoseConnectError(ctx context.Context, address string
 	case !s.tls && speaksTLS(ctx, address):
 		return &securityError{error: fmt.Errorf("the listener at %s uses TLS, but this command uses %s; give --command-config a file with security.protocol=SASL_SSL or SSL", address, s.protocol())}
 	case handshake:
-		if offered, err := (securityConfig{}).mechanismsAt(ctx, address); err == nil {
+		if offered, err := (securityConfig{}).probeSASLMechanisms(ctx, address); err == nil {
 			return s.wrongProtocolError(address, false, offered)
 		}
 	case s.mechanism == nil:
-		if offered, _ := s.mechanismsAt(ctx, address); len(offered) > 0 {
+		if offered, _ := s.probeSASLMechanisms(ctx, address); len(offered) > 0 {
 			return s.wrongProtocolError(address, s.tls, offered)
 		}
 	}
@@ -166,7 +166,7 @@ func (s securityConfig) diagnoseConnectError(ctx context.Context, address string
 }
 
 func (s securityConfig) wrongProtocolError(address string, tls bool, mechanisms []string) *securityError {
-	speaks, login := protocolOf(tls, len(mechanisms) > 0), ""
+	speaks, login := securityProtocolName(tls, len(mechanisms) > 0), ""
 	if len(mechanisms) > 0 {
 		login = " and a login by " + output.SafeName(strings.Join(mechanisms, " or "))
 	}
@@ -174,8 +174,8 @@ func (s securityConfig) wrongProtocolError(address string, tls bool, mechanisms 
 		address, speaks, s.protocol(), login)}
 }
 
-// mechanismsAt returns the SASL mechanisms of a Kafka listener: none if it takes no login.
-func (s securityConfig) mechanismsAt(ctx context.Context, address string) ([]string, error) {
+// probeSASLMechanisms returns the SASL mechanisms of a Kafka listener: none if it takes no login.
+func (s securityConfig) probeSASLMechanisms(ctx context.Context, address string) ([]string, error) {
 	var offer kmsg.SASLHandshakeResponse
 	socket, err := s.dialAndRun(ctx, address, func(socket net.Conn) error {
 		return roundTrip(socket, &kmsg.SASLHandshakeRequest{Version: 1}, &offer)

@@ -39,7 +39,7 @@ func (t registryTunnel) RoundTrip(r *http.Request) (_ *http.Response, err error)
 	}
 	var answer rest.Response
 	err = t.flags.WithConn(r.Context(), func(ctx context.Context, conn *Connection) error {
-		brokers, err := conn.registryCandidates(ctx)
+		brokers, err := conn.brokersToTryForRegistry(ctx)
 		for _, broker := range brokers {
 			response, err := requestStatus(ctx, broker, report.SchemasPath+string(text))
 			switch {
@@ -62,8 +62,8 @@ func (t registryTunnel) RoundTrip(r *http.Request) (_ *http.Response, err error)
 	}, nil
 }
 
-// registryCandidates returns a broker that answers, followed by all brokers, since only one may run the registry.
-func (conn *Connection) registryCandidates(ctx context.Context) (brokers []kmsg.Requestor, _ error) {
+// brokersToTryForRegistry returns a broker that answers, followed by all brokers, since only one may run the registry.
+func (conn *Connection) brokersToTryForRegistry(ctx context.Context) (brokers []kmsg.Requestor, _ error) {
 	seed := conn.SeedBrokers()[0]
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics = []kmsg.MetadataRequestTopic{}

@@ -65,7 +65,7 @@ type securityConfig struct {
 	dial      Dialer              // if set, connects without TLS or a login; see FlagsWithDialer
 }
 
-func protocolOf(tls, login bool) string {
+func securityProtocolName(tls, login bool) string {
 	switch {
 	case tls && login:
 		return config.SASLSSL
@@ -77,7 +77,7 @@ func protocolOf(tls, login bool) string {
 	return config.Plaintext
 }
 
-func (s securityConfig) protocol() string { return protocolOf(s.tls, s.mechanism != nil) }
+func (s securityConfig) protocol() string { return securityProtocolName(s.tls, s.mechanism != nil) }
 
 // readSecurity reads Java's and librdkafka's settings. Its errors hold no secret.
 func readSecurity(given map[string]string) (s securityConfig, err error) {

@@ -41,7 +41,7 @@ type yamlDocument struct{ mappings int }
 // flattenValue returns the settings at or below a key. The root has the key "".
 func (d *yamlDocument) flattenValue(key string, n *yaml.Node) ([]setting, error) {
 	line := n.Line
-	n = dealias(n)
+	n = resolveYAMLAlias(n)
 	switch {
 	case n.Kind == yaml.MappingNode:
 		return d.flattenMapping(key, n)
@@ -51,8 +51,8 @@ func (d *yamlDocument) flattenValue(key string, n *yaml.Node) ([]setting, error)
 		return nil, fmt.Errorf("line %d: want `key: value`; a file of key=value lines needs a name that ends in .properties", line)
 	}
 	var parts []string
-	for _, item := range itemsOf(n) {
-		item = dealias(item)
+	for _, item := range yamlListItems(n) {
+		item = resolveYAMLAlias(item)
 		if item.Kind != yaml.ScalarNode || !strings.HasPrefix(item.ShortTag(), "!!") {
 			return nil, fmt.Errorf("line %d: %s must be a plain value or a list of plain values; put it in quotes", item.Line, key)
 		}
@@ -70,11 +70,11 @@ func (d *yamlDocument) flattenMapping(key string, n *yaml.Node) ([]setting, erro
 	lines := map[string]int{}
 	for pair := range slices.Chunk(n.Content, 2) {
 		if pair[0].ShortTag() == "!!merge" {
-			merges = append(merges, itemsOf(pair[1])...)
+			merges = append(merges, yamlListItems(pair[1])...)
 			continue
 		}
 		inner := strings.TrimPrefix(key+"."+strings.ToLower(pair[0].Value), ".")
-		if v := dealias(pair[1]); v.ShortTag() == "!!null" || v.Kind == yaml.MappingNode && len(v.Content) == 0 {
+		if v := resolveYAMLAlias(pair[1]); v.ShortTag() == "!!null" || v.Kind == yaml.MappingNode && len(v.Content) == 0 {
 			own = append(own, setting{key: inner, line: pair[0].Line, null: true})
 			continue
 		}
@@ -111,15 +111,15 @@ func (d *yamlDocument) flattenMapping(key string, n *yaml.Node) ([]setting, erro
 	return own, nil
 }
 
-func dealias(n *yaml.Node) *yaml.Node {
+func resolveYAMLAlias(n *yaml.Node) *yaml.Node {
 	if n.Kind == yaml.AliasNode {
 		return n.Alias
 	}
 	return n
 }
 
-// itemsOf returns the elements of a list, or any other node as a list of one.
-func itemsOf(n *yaml.Node) []*yaml.Node {
+// yamlListItems returns the elements of a list, or any other node as a list of one.
+func yamlListItems(n *yaml.Node) []*yaml.Node {
 	if n.Kind == yaml.SequenceNode {
 		return n.Content
 	}

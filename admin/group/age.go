@@ -63,22 +63,22 @@ type topicPartition struct {
 	partition int32
 }
 
-// ageProbe is the search for the first record at or after a committed offset.
-type ageProbe struct {
+// recordAgeProbe is the search for the first record at or after a committed offset.
+type recordAgeProbe struct {
 	topicPartition
 	next, end int64
 	Unread
 	offsets []*Offset // the entries of all groups that have committed this offset
 }
 
-func (p *ageProbe) done() bool { return p.AgeMs.OK || p.Err != nil }
+func (p *recordAgeProbe) done() bool { return p.AgeMs.OK || p.Err != nil }
 
 // AddTimeLag sets Unread in the offsets of groups, within wait. It needs the right to read
 // the topics.
 func AddTimeLag(ctx context.Context, conn *client.Connection, wait time.Duration, groups []Group) {
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
-	probes := chooseProbes(groups)
+	probes := chooseRecordAgeProbes(groups)
 	if len(probes) == 0 {
 		return
 	}
@@ -88,7 +88,7 @@ func AddTimeLag(ctx context.Context, conn *client.Connection, wait time.Duration
 	}
 	meta, err := conn.Admin().Metadata(ctx, partitions.Topics()...)
 	starts, _ := listOffsets(ctx, conn, partitions, logStart) // errors are also reported per partition
-	byLeader := map[int32][]*ageProbe{}
+	byLeader := map[int32][]*recordAgeProbe{}
 	for _, p := range probes {
 		start, _ := starts.Lookup(p.topic, p.partition)
 		if p.Err = cmp.Or(start.Err, noResponseError(err, "a broker")); p.Err == nil {
@@ -100,7 +100,7 @@ func AddTimeLag(ctx context.Context, conn *client.Connection, wait time.Duration
 	}
 	var reading sync.WaitGroup
 	for leader, probes := range byLeader {
-		reading.Go(func() { readProbes(ctx, conn.Broker(int(leader)), meta.Topics, probes) })
+		reading.Go(func() { fetchRecordAges(ctx, conn.Broker(int(leader)), meta.Topics, probes) })
 	}
 	reading.Wait()
 	for _, p := range probes {
@@ -142,9 +142,9 @@ func FindAbandoned(ctx context.Context, conn *client.Connection, wait time.Durat
 	return abandoned
 }
 
-// chooseProbes selects the partitions in which to look up the age of the oldest unread record: first each group's most lagging
+// chooseRecordAgeProbes selects the partitions in which to look up the age of the oldest unread record: first each group's most lagging
 // partition, then each group's second, and so on. It skips partitions without lag.
-func chooseProbes(groups []Group) (probes []*ageProbe) {
+func chooseRecordAgeProbes(groups []Group) (probes []*recordAgeProbe) {
 	type ranked struct {
 		*Offset
 		rank int
@@ -167,22 +167,22 @@ func chooseProbes(groups []Group) (probes []*ageProbe) {
 	slices.SortStableFunc(all, func(a, b ranked) int { return a.rank - b.rank })
 	for _, o := range all {
 		at := topicPartition{o.Topic, o.Partition}
-		if i := slices.IndexFunc(probes, func(p *ageProbe) bool { return p.next == o.Committed.N && p.topicPartition == at }); i >= 0 {
+		if i := slices.IndexFunc(probes, func(p *recordAgeProbe) bool { return p.next == o.Committed.N && p.topicPartition == at }); i >= 0 {
 			probes[i].offsets = append(probes[i].offsets, o.Offset)
 		} else if len(probes) < MaxAgeProbes {
-			probes = append(probes, &ageProbe{topicPartition: at, next: o.Committed.N, end: o.LogEnd.N, offsets: []*Offset{o.Offset}})
+			probes = append(probes, &recordAgeProbe{topicPartition: at, next: o.Committed.N, end: o.LogEnd.N, offsets: []*Offset{o.Offset}})
 		}
 	}
 	return probes
 }
 
-// readProbes fetches from one leader until its probes are done or a limit is reached.
-func readProbes(ctx context.Context, leader kmsg.Requestor, topics kadm.TopicDetails, probes []*ageProbe) {
+// fetchRecordAges fetches from one leader until its probes are done or a limit is reached.
+func fetchRecordAges(ctx context.Context, leader kmsg.Requestor, topics kadm.TopicDetails, probes []*recordAgeProbe) {
 	for bytes := 0; bytes < ageBytesMax; {
-		if probes = slices.DeleteFunc(probes, (*ageProbe).done); len(probes) == 0 {
+		if probes = slices.DeleteFunc(probes, (*recordAgeProbe).done); len(probes) == 0 {
 			return
 		}
-		req, asked := probeFetch(topics, probes)
+		req, asked := newRecordAgeFetchRequest(topics, probes)
 		resp, err := req.RequestWith(ctx, leader)
 		if err == nil {
 			err = kerr.ErrorForCode(resp.ErrorCode)
@@ -211,9 +211,9 @@ func readProbes(ctx context.Context, leader kmsg.Requestor, topics kadm.TopicDet
 	}
 }
 
-// probeFetch builds a Fetch request with at most one probe per partition, because a Fetch can list a partition only once.
-func probeFetch(topics kadm.TopicDetails, probes []*ageProbe) (*kmsg.FetchRequest, map[topicPartition]*ageProbe) {
-	req, asked := kmsg.NewPtrFetchRequest(), map[topicPartition]*ageProbe{}
+// newRecordAgeFetchRequest builds a Fetch request with at most one probe per partition, because a Fetch can list a partition only once.
+func newRecordAgeFetchRequest(topics kadm.TopicDetails, probes []*recordAgeProbe) (*kmsg.FetchRequest, map[topicPartition]*recordAgeProbe) {
+	req, asked := kmsg.NewPtrFetchRequest(), map[topicPartition]*recordAgeProbe{}
 	req.MinBytes, req.MaxBytes, req.MaxWaitMillis = 1, MaxAgeProbes*agePartitionBytes, int32(ageFetchWait.Milliseconds())
 	for _, p := range probes {
 		if asked[p.topicPartition] != nil {
@@ -233,7 +233,7 @@ func probeFetch(topics kadm.TopicDetails, probes []*ageProbe) (*kmsg.FetchReques
 
 // applyResponse updates the probe from one partition of a Fetch response. It skips transaction markers, because a final marker
 // leaves a lag of 1 even for a group that has read every record.
-func (p *ageProbe) applyResponse(part *kmsg.FetchResponseTopicPartition, now time.Time) {
+func (p *recordAgeProbe) applyResponse(part *kmsg.FetchResponseTopicPartition, now time.Time) {
 	got, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: p.next, Topic: p.topic, Partition: p.partition}, part, kgo.DefaultDecompressor(), nil)
 	switch p.next = max(p.next, next); {
 	case len(got.Records) == 0:

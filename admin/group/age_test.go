@@ -23,7 +23,7 @@ func TestProbesAreBoundedAndShared(t *testing.T) {
 		many = append(many, lag)
 	}
 	groups := []Group{lagging("wide", many...), lagging("small", 0, 1), lagging("small", 0, 1), lagging("small", 0, 0)}
-	probes := chooseProbes(groups)
+	probes := chooseRecordAgeProbes(groups)
 	require.Len(t, probes, MaxAgeProbes)
 	require.Equal(t, topicPartition{"wide", 3*MaxAgeProbes - 1}, probes[0].topicPartition, "the most lag comes first")
 	require.Equal(t, topicPartition{"small", 1}, probes[1].topicPartition, "a wide group does not crowd out the next")

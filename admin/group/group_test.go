@@ -20,7 +20,7 @@ func TestPlansFromFiles(t *testing.T) {
 		`{"group":"g","topic":"a","partition":3,"oldOffset":null,"newOffset":8,"executed":false}`: {"a": {3: 8}},
 		`{"topic":"a","partition":3,"newOffset":0}`:                                               {"a": {3: 0}},
 	} {
-		got, _, err := readPlan(strings.NewReader(in), "g")
+		got, _, err := readResetOffsetsFile(strings.NewReader(in), "g")
 		require.NoError(t, err, in)
 		require.Equal(t, want, got, in)
 	}
@@ -39,7 +39,7 @@ func TestPlansFromFiles(t *testing.T) {
 		`"a`:                            "line 1",
 		"a,0,5\ntopic,partition,offset": "line 2",
 	} {
-		_, _, err := readPlan(strings.NewReader(in), "g")
+		_, _, err := readResetOffsetsFile(strings.NewReader(in), "g")
 		require.ErrorContains(t, err, words, in)
 	}
 }
@@ -66,9 +66,9 @@ func TestOffsetsStayInTheLog(t *testing.T) {
 		require.Equal(t, want, got)
 		require.Equal(t, got == in, note == "", "a note says when it is not what was asked for")
 	}
-	require.Equal(t, int64(math.MaxInt64), addOffset(5, math.MaxInt64))
-	require.Equal(t, int64(5-math.MaxInt64), addOffset(5, -math.MaxInt64))
-	require.Equal(t, int64(math.MinInt64+5), addOffset(5, math.MinInt64))
+	require.Equal(t, int64(math.MaxInt64), saturatingAdd(5, math.MaxInt64))
+	require.Equal(t, int64(5-math.MaxInt64), saturatingAdd(5, -math.MaxInt64))
+	require.Equal(t, int64(math.MinInt64+5), saturatingAdd(5, math.MinInt64))
 }
 
 // A partition has a row if something is committed of it or a member reads it.

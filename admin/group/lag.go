@@ -82,7 +82,7 @@ func AddLag(ctx context.Context, conn *client.Connection, wait time.Duration, gr
 				partitions.Add(t.Topic, t.Partitions...)
 			}
 		}
-		reads[g.Group] = topicsRead(c.Fetched, members[g.Group])
+		reads[g.Group] = committedOrAssignedTopics(c.Fetched, members[g.Group])
 	}
 	listing, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
@@ -99,7 +99,7 @@ func AddLag(ctx context.Context, conn *client.Connection, wait time.Duration, gr
 			g.addOffsets(commits[g.Group].Fetched, ends)
 		}
 		if g.IsShare() {
-			g.setQueueLag(starts[g.Group].Lag)
+			g.setShareGroupLag(starts[g.Group].Lag)
 		}
 		if g.Members = members[g.Group]; len(reads[g.Group]) > 0 {
 			g.Uncommitted, g.UncommittedErr = uncommitted[g.Group], unknown
@@ -125,8 +125,8 @@ func membersOf(ctx context.Context, conn *client.Connection, wait time.Duration,
 	return members
 }
 
-// topicsRead returns the topics that a group has committed, or that its members are assigned.
-func topicsRead(commits kadm.OffsetResponses, members []Member) kadm.TopicsSet {
+// committedOrAssignedTopics returns the topics that a group has committed, or that its members are assigned.
+func committedOrAssignedTopics(commits kadm.OffsetResponses, members []Member) kadm.TopicsSet {
 	set := committedPartitions(commits)
 	for _, m := range members {
 		for _, t := range m.Assignment {

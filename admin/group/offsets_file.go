@@ -22,8 +22,8 @@ const maxPlanBytes = 64 << 20
 // resetPlan maps topic and partition to the new offset.
 type resetPlan map[string]map[int32]int64
 
-// planEntry is one offset of a --from-file file.
-type planEntry struct {
+// offsetsFileEntry is one offset of a --from-file file.
+type offsetsFileEntry struct {
 	place     string // such as "line 3", for messages
 	group     string // empty if the file names no group
 	topic     string
@@ -36,9 +36,9 @@ var slashComment = regexp.MustCompile(`(?m)^[ \t]*//.*`)
 
 var jsonStart = regexp.MustCompile(`^\s*(\{|\[\s*[{\]])`)
 
-// readPlan reads the offsets of a group from a table or from JSON. others counts
+// readResetOffsetsFile reads the offsets of a group from a table or from JSON. others counts
 // the entries of other groups.
-func readPlan(in io.Reader, group string) (plan resetPlan, others int, err error) {
+func readResetOffsetsFile(in io.Reader, group string) (plan resetPlan, others int, err error) {
 	data, err := io.ReadAll(io.LimitReader(in, maxPlanBytes+1))
 	if err != nil {
 		return nil, 0, err
@@ -46,7 +46,7 @@ func readPlan(in io.Reader, group string) (plan resetPlan, others int, err error
 	if len(data) > maxPlanBytes {
 		return nil, 0, fmt.Errorf("the file is larger than %s", output.SizeText(maxPlanBytes))
 	}
-	var entries []planEntry
+	var entries []offsetsFileEntry
 	text, err := textfile.Text(data)
 	text = slashComment.ReplaceAllString(text, "")
 	switch {
@@ -54,15 +54,15 @@ func readPlan(in io.Reader, group string) (plan resetPlan, others int, err error
 	case strings.ContainsRune(text, 0):
 		err = errors.New("this is not a text file; save it as CSV or JSON in UTF-8")
 	case jsonStart.MatchString(text):
-		entries, err = jsonEntries(text)
+		entries, err = parseJSONOffsets(text)
 	default:
-		entries, err = tableEntries(text, group)
+		entries, err = parseTabularOffsets(text, group)
 	}
 	if err != nil {
 		return nil, 0, err
 	}
 	plan = resetPlan{}
-	groupless := slices.IndexFunc(entries, func(e planEntry) bool { return e.group == "" })
+	groupless := slices.IndexFunc(entries, func(e offsetsFileEntry) bool { return e.group == "" })
 	for _, e := range entries {
 		if e.group != "" && e.group != group && e.group != strings.TrimSpace(group) {
 			if groupless >= 0 { // a row lacks its group, as after a stray separator or merged spreadsheet cells
@@ -86,16 +86,16 @@ func readPlan(in io.Reader, group string) (plan resetPlan, others int, err error
 // means 42000 in many countries.
 var zeroDecimals = regexp.MustCompile(`[.,]00?$`)
 
-func newPlanEntry(group, topic, partition, offset string) (planEntry, error) {
+func parseOffsetsFileEntry(group, topic, partition, offset string) (offsetsFileEntry, error) {
 	p, perr := strconv.ParseInt(zeroDecimals.ReplaceAllString(cmp.Or(partition, "-1"), ""), 10, 32)
 	o, oerr := strconv.ParseInt(zeroDecimals.ReplaceAllString(cmp.Or(offset, "-1"), ""), 10, 64)
 	switch {
 	case perr != nil || oerr != nil:
-		return planEntry{}, fmt.Errorf("%q, %q: want a partition and an offset in plain digits, without thousands separators or exponents", partition, offset)
+		return offsetsFileEntry{}, fmt.Errorf("%q, %q: want a partition and an offset in plain digits, without thousands separators or exponents", partition, offset)
 	case topic == "" || p < 0 || o < 0:
-		return planEntry{}, errors.New("want a topic, a partition of 0 or more and an offset of 0 or more")
+		return offsetsFileEntry{}, errors.New("want a topic, a partition of 0 or more and an offset of 0 or more")
 	}
-	return planEntry{group: group, topic: topic, partition: int32(p), offset: o}, nil
+	return offsetsFileEntry{group: group, topic: topic, partition: int32(p), offset: o}, nil
 }
 
 // jsonEntry is one offset, or a list of them as in the files of Kafka's tools.
@@ -108,8 +108,8 @@ type jsonEntry struct {
 	Offsets         []jsonEntry
 }
 
-// jsonEntries reads a sequence of objects or of arrays of objects.
-func jsonEntries(text string) (entries []planEntry, err error) {
+// parseJSONOffsets reads a sequence of objects or of arrays of objects.
+func parseJSONOffsets(text string) (entries []offsetsFileEntry, err error) {
 	for in := json.NewDecoder(strings.NewReader(text)); ; {
 		var value jsonEntry
 		rest := strings.TrimLeftFunc(text[in.InputOffset():], unicode.IsSpace)
@@ -135,7 +135,7 @@ func jsonEntries(text string) (entries []planEntry, err error) {
 			value.Partitions = []jsonEntry{value}
 		}
 		for _, j := range value.Partitions {
-			e, err := newPlanEntry(cmp.Or(j.Group, value.Group), cmp.Or(j.Topic, value.Topic), j.Partition.String(), cmp.Or(j.NewOffset, j.Offset, j.CommittedOffset).String())
+			e, err := parseOffsetsFileEntry(cmp.Or(j.Group, value.Group), cmp.Or(j.Topic, value.Topic), j.Partition.String(), cmp.Or(j.NewOffset, j.Offset, j.CommittedOffset).String())
 			if e.place = fmt.Sprint("entry ", len(entries)+1); err != nil {
 				return nil, fmt.Errorf("%s: %w", e.place, err)
 			}
@@ -147,9 +147,9 @@ func jsonEntries(text string) (entries []planEntry, err error) {
 // separators are the column separators of a table, in the order they are tried.
 const separators = ",;\t|: "
 
-// tableEntries reads rows with or without a header row. It skips empty rows,
+// parseTabularOffsets reads rows with or without a header row. It skips empty rows,
 // comments, Excel's sep= line, and titles above the header.
-func tableEntries(text, group string) (entries []planEntry, title error) {
+func parseTabularOffsets(text, group string) (entries []offsetsFileEntry, title error) {
 	var head *tableHeader
 	for i, line := range strings.Split(text, "\n") {
 		if h := parseHeader(line); h != nil && (head != nil || len(entries) == 0) {
@@ -196,7 +196,7 @@ func splitCells(line string, separator rune) []string {
 }
 
 // parseRow reads a row of a table without a header.
-func parseRow(line string) (planEntry, error) {
+func parseRow(line string) (offsetsFileEntry, error) {
 	var failed error
 	for _, separator := range separators {
 		if !strings.ContainsAny(line, "0123456789") || separator == ':' && strings.ContainsAny(line, ", ") || separator == ' ' && strings.ContainsAny(line, ",;\t|:") {
@@ -207,14 +207,14 @@ func parseRow(line string) (planEntry, error) {
 			cells = slices.Insert(cells, 0, "")
 		}
 		if len(cells) == 4 {
-			e, err := newPlanEntry(cells[0], cells[1], cells[2], cells[3])
+			e, err := parseOffsetsFileEntry(cells[0], cells[1], cells[2], cells[3])
 			if err == nil {
 				return e, nil
 			}
 			failed = cmp.Or(failed, err)
 		}
 	}
-	return planEntry{}, cmp.Or(failed, errors.New("want TOPIC,PARTITION,OFFSET or GROUP,TOPIC,PARTITION,OFFSET, or a header row with these names at the top"))
+	return offsetsFileEntry{}, cmp.Or(failed, errors.New("want TOPIC,PARTITION,OFFSET or GROUP,TOPIC,PARTITION,OFFSET, or a header row with these names at the top"))
 }
 
 // tableHeader holds the index of each column. group is -1 if there is none.
@@ -254,17 +254,17 @@ func parseHeader(line string) *tableHeader {
 	return nil
 }
 
-func (h *tableHeader) parseRow(line string) (planEntry, error) {
+func (h *tableHeader) parseRow(line string) (offsetsFileEntry, error) {
 	cells := splitCells(line, h.separator)
 	if cells == nil {
-		return planEntry{}, errors.New("the row has a stray quote, or a cell with a line break; remove it")
+		return offsetsFileEntry{}, errors.New("the row has a stray quote, or a cell with a line break; remove it")
 	}
 	if len(cells) > h.width || len(cells) <= max(h.topic, h.partition, h.offset) {
-		return planEntry{}, fmt.Errorf("the row has %s, but the header has %d; check its separators and quotes", output.Pluralize(int64(len(cells)), "column"), h.width)
+		return offsetsFileEntry{}, fmt.Errorf("the row has %s, but the header has %d; check its separators and quotes", output.Pluralize(int64(len(cells)), "column"), h.width)
 	}
 	group := ""
 	if h.group >= 0 && h.group < len(cells) {
 		group = cells[h.group]
 	}
-	return newPlanEntry(group, cells[h.topic], cells[h.partition], cells[h.offset])
+	return parseOffsetsFileEntry(group, cells[h.topic], cells[h.partition], cells[h.offset])
 }

@@ -25,7 +25,7 @@ func TestOffsetFilesAsPeopleSaveThem(t *testing.T) {
 		"// saved by hand\n[\n" + `{"Topic":"a","Partition":"0","Offset":"50"}, {"topic":"a","partition":1,"newOffset":6.0}` + "\n]\n",
 	} {
 		for _, file := range saved.Forms(text) {
-			got, _, err := readPlan(strings.NewReader(file), "g")
+			got, _, err := readResetOffsetsFile(strings.NewReader(file), "g")
 			require.NoError(t, err, "%q", file)
 			require.Equal(t, resetPlan{"a": {0: 50, 1: 6}}, got, "%q", file)
 		}
@@ -44,7 +44,7 @@ func TestAmbiguousOffsetFiles(t *testing.T) {
 		"PK\x03\x04\x14\x00":                "save it as CSV",
 		"[\n{\"topic\":\"a\"},\n]":          "line 3",
 	} {
-		_, _, err := readPlan(strings.NewReader(text), "g")
+		_, _, err := readResetOffsetsFile(strings.NewReader(text), "g")
 		require.ErrorContains(t, err, want, text)
 	}
 }

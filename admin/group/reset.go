@@ -58,7 +58,7 @@ type resetRule struct {
 func (f *ResetOptions) rule(group string) (r resetRule, err error) {
 	switch {
 	case f.FromFile != "":
-		return f.fileRule(group)
+		return f.resetRuleFromFile(group)
 	case f.ToCurrent:
 		r.offset = func(b partitionBounds) (int64, string, error) {
 			if !b.committed.OK {
@@ -71,7 +71,7 @@ func (f *ResetOptions) rule(group string) (r resetRule, err error) {
 			if !b.committed.OK {
 				return 0, "", fmt.Errorf("group %s has committed nothing of topic %s partition %d that could be shifted; --to sets an offset", group, b.topic, b.partition)
 			}
-			return b.clamp(addOffset(b.committed.N, f.ShiftBy))
+			return b.clamp(saturatingAdd(b.committed.N, f.ShiftBy))
 		}
 	case f.ByDuration != "":
 		age, err := usage.ParseAge(f.ByDuration)
@@ -123,17 +123,17 @@ func (b partitionBounds) clamp(n int64) (int64, string, error) {
 	return n, "", nil
 }
 
-// addOffset returns n+by without overflowing.
-func addOffset(n, by int64) int64 {
+// saturatingAdd returns n+by without overflowing.
+func saturatingAdd(n, by int64) int64 {
 	if by > 0 && n > math.MaxInt64-by {
 		return math.MaxInt64
 	}
 	return n + by
 }
 
-// fileRule reads --from-file.
-func (f *ResetOptions) fileRule(group string) (r resetRule, err error) {
-	plan, others, err := readPlan(f.File, group)
+// resetRuleFromFile reads --from-file.
+func (f *ResetOptions) resetRuleFromFile(group string) (r resetRule, err error) {
+	plan, others, err := readResetOffsetsFile(f.File, group)
 	switch {
 	case err != nil:
 		return r, usage.Errorf("--from-file %s: %w", f.FromFile, err)
@@ -174,7 +174,7 @@ type ResetResult struct {
 }
 
 // SkippedText names the partitions in Skipped.
-func (r ResetResult) SkippedText() string { return listUncommitted(r.Skipped) }
+func (r ResetResult) SkippedText() string { return formatUncommittedPartitions(r.Skipped) }
 
 // Preview returns the new offsets and changes nothing.
 func (f *ResetOptions) Preview(ctx context.Context, group string) (ResetResult, error) {
@@ -241,7 +241,7 @@ func (r *resetRule) run(ctx context.Context, c *client.Flags, group string, comm
 		}
 		// A retry reuses the offsets computed by the first attempt. Otherwise --shift-by could be applied twice.
 		if planned == nil {
-			if planned, result.Skipped, err = r.plan(ctx, conn, group); err != nil {
+			if planned, result.Skipped, err = r.computeNewOffsets(ctx, conn, group); err != nil {
 				return err
 			}
 		}
@@ -277,8 +277,8 @@ func (r *resetRule) checkResettable(ctx context.Context, conn *client.Connection
 	return false, nil
 }
 
-// plan finds the new offset of each partition, and the partitions that stay without one.
-func (r *resetRule) plan(ctx context.Context, conn *client.Connection, group string) (resets []ResetOffset, skipped []UncommittedPartitions, err error) {
+// computeNewOffsets finds the new offset of each partition, and the partitions that stay without one.
+func (r *resetRule) computeNewOffsets(ctx context.Context, conn *client.Connection, group string) (resets []ResetOffset, skipped []UncommittedPartitions, err error) {
 	adm := conn.Admin()
 	committed, err := FetchGroupOffsets(ctx, conn, group, r.share)
 	if err != nil {
@@ -332,7 +332,7 @@ func (r *resetRule) plan(ctx context.Context, conn *client.Connection, group str
 			resets = append(resets, ResetOffset{Group: group, Topic: t.Topic, Partition: p, Old: b.committed, New: offset, Note: note})
 		}
 		others := slices.DeleteFunc(slices.Collect(maps.Keys(ends[t.Topic])), func(p int32) bool { return set.Lookup(t.Topic, p) })
-		if u, ok := uncommittedIn(t.Topic, others, committed); ok {
+		if u, ok := partitionsWithoutCommit(t.Topic, others, committed); ok {
 			u.countRecords(starts, ends)
 			skipped = append(skipped, u)
 		}

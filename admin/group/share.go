@@ -87,9 +87,9 @@ func FetchGroupOffsets(ctx context.Context, conn *client.Connection, group strin
 	return s.Fetched, s.Err
 }
 
-// setQueueLag corrects the result of addOffsets for a share group, in which records after the start offset may already be
+// setShareGroupLag corrects the result of addOffsets for a share group, in which records after the start offset may already be
 // acknowledged, and no single member owns a partition.
-func (d *Group) setQueueLag(lags map[string]map[int32]int64) {
+func (d *Group) setShareGroupLag(lags map[string]map[int32]int64) {
 	d.TotalLag = 0
 	for i := range d.Offsets {
 		o := &d.Offsets[i]

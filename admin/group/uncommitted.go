@@ -36,13 +36,13 @@ func (u UncommittedPartitions) String() string {
 
 // LeftOut names the partitions whose records the lag does not count. It is "" if there are none.
 func (d *Group) LeftOut() string {
-	return listUncommitted(slices.DeleteFunc(slices.Clone(d.Uncommitted), func(u UncommittedPartitions) bool { return !u.MayHaveRecords() }))
+	return formatUncommittedPartitions(slices.DeleteFunc(slices.Clone(d.Uncommitted), func(u UncommittedPartitions) bool { return !u.MayHaveRecords() }))
 }
 
 // WithoutCommit names all partitions without an offset, empty ones too.
-func (d *Group) WithoutCommit() string { return listUncommitted(d.Uncommitted) }
+func (d *Group) WithoutCommit() string { return formatUncommittedPartitions(d.Uncommitted) }
 
-func listUncommitted(all []UncommittedPartitions) string {
+func formatUncommittedPartitions(all []UncommittedPartitions) string {
 	var topics []string
 	for _, u := range all {
 		topics = append(topics, u.String())
@@ -50,8 +50,8 @@ func listUncommitted(all []UncommittedPartitions) string {
 	return strings.Join(topics, "; ")
 }
 
-// uncommittedIn returns the partitions of a topic that have no commit. ok is false if all have one.
-func uncommittedIn(topic string, partitions []int32, commits kadm.OffsetResponses) (u UncommittedPartitions, ok bool) {
+// partitionsWithoutCommit returns the partitions of a topic that have no commit. ok is false if all have one.
+func partitionsWithoutCommit(topic string, partitions []int32, commits kadm.OffsetResponses) (u UncommittedPartitions, ok bool) {
 	u.Topic = topic
 	for _, p := range partitions {
 		if c, found := commits.Lookup(topic, p); !found || c.Err == nil && c.At < 0 {
@@ -103,7 +103,7 @@ func findUncommitted(ctx context.Context, conn *client.Connection, reads map[str
 	found, logs := map[string][]UncommittedPartitions{}, kadm.TopicsSet{}
 	for group, set := range reads {
 		for _, t := range set.Sorted() {
-			if u, ok := uncommittedIn(t.Topic, partitions[t.Topic], commits[group].Fetched); ok {
+			if u, ok := partitionsWithoutCommit(t.Topic, partitions[t.Topic], commits[group].Fetched); ok {
 				found[group] = append(found[group], u)
 				logs.Add(u.Topic, u.Partitions...)
 			}

@@ -84,16 +84,16 @@ func BucketPathSavingText(t *billing.ZoneTopic) string {
 
 func savingText(s *billing.Saving) string {
 	if s.UntunedShare < minUntunedShare || s.NoBundles == billing.OneZone {
-		return amountText(s)
+		return savingAmountText(s)
 	}
-	text := fmt.Sprintf("%s, as untuned producers would send %.0f %% of the bytes direct", amountText(s), 100*s.UntunedShare)
+	text := fmt.Sprintf("%s, as untuned producers would send %.0f %% of the bytes direct", savingAmountText(s), 100*s.UntunedShare)
 	if s.Tuned != nil {
-		text += "; with tuned ones it " + amountText(s.Tuned)
+		text += "; with tuned ones it " + savingAmountText(s.Tuned)
 	}
 	return text
 }
 
-func amountText(s *billing.Saving) string {
+func savingAmountText(s *billing.Saving) string {
 	switch saves := s.DollarsPerMonth >= 0.005; {
 	case saves && s.NoBundles != "":
 		return fmt.Sprintf("would save %s a month, only on consumers", output.Dollars(s.DollarsPerMonth))
@@ -110,7 +110,7 @@ func amountText(s *billing.Saving) string {
 }
 
 func ZoneBillOf(z *report.Zones) ZoneBill {
-	bill := ZoneBill{Total: "about " + ZoneCostText(z, z.ZoneCost), Notes: zoneNotes(z)}
+	bill := ZoneBill{Total: "about " + ZoneCostText(z, z.ZoneCost), Notes: crossZoneCostNotes(z)}
 	if !z.Complete() {
 		bill.Total = fmt.Sprintf("at least $%.2f", z.DollarsPerMonth)
 	}
@@ -130,7 +130,7 @@ func ZoneBillOf(z *report.Zones) ZoneBill {
 	return bill
 }
 
-func zoneNotes(z *report.Zones) (notes []string) {
+func crossZoneCostNotes(z *report.Zones) (notes []string) {
 	if z.Switch != nil && len(slices.DeleteFunc(slices.Clone(z.Topics), func(t *billing.ZoneTopic) bool { return t.Switch == nil })) > 1 {
 		notes = append(notes, "Topics share bundles. Switching all ordinary topics together "+savingText(z.Switch)+".")
 	}

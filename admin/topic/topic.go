@@ -19,8 +19,8 @@ import (
 	"strandline/metadata/config"
 )
 
-// keyValues reads k=v pairs.
-func keyValues(pairs []string) (map[string]*string, error) {
+// parseKeyValuePairs reads k=v pairs.
+func parseKeyValuePairs(pairs []string) (map[string]*string, error) {
 	m := map[string]*string{}
 	for _, p := range pairs {
 		k, v, ok := strings.Cut(p, "=")
@@ -58,7 +58,7 @@ func invalidConfigError(topic string, configs map[string]*string, err error, mes
 
 // Create creates a topic with the KEY=VALUE pairs in settings. A count of -1 is the cluster's default.
 func Create(ctx context.Context, c *client.Flags, name string, partitions int32, replication int16, settings []string) (r kadm.CreateTopicResponse, err error) {
-	configs, err := keyValues(settings)
+	configs, err := parseKeyValuePairs(settings)
 	if err != nil {
 		return r, err
 	}
@@ -108,7 +108,7 @@ func Alter(ctx context.Context, c *client.Flags, name string, change Change) err
 			return err
 		}
 	}
-	set, err := keyValues(change.Set)
+	set, err := parseKeyValuePairs(change.Set)
 	if err != nil {
 		return err
 	}

@@ -140,7 +140,7 @@ func (t TrimOptions) Preview(ctx context.Context, c *client.Flags, name string) 
 		}
 		if plan.Cuts, err = planPartitionTrims(ctx, conn.Admin(), name, partitions, before); err == nil && plan.Offsets() > 0 {
 			groups, _ := group.ListWithLag(ctx, conn, group.ConsoleStepTimeout) // a trim needs no right to groups
-			plan.Warnings = append(plan.Warnings, plan.unreadWarnings(groups)...)
+			plan.Warnings = append(plan.Warnings, plan.unconsumedRecordWarnings(groups)...)
 		}
 		return err
 	})
@@ -180,8 +180,8 @@ func planPartitionTrims(ctx context.Context, adm *kadm.Client, name string, part
 	return cuts, nil
 }
 
-// unreadWarnings names the groups that have yet to read some of the deleted offsets.
-func (p TrimPlan) unreadWarnings(groups []group.Group) (warnings []string) {
+// unconsumedRecordWarnings names the groups that have yet to read some of the deleted offsets.
+func (p TrimPlan) unconsumedRecordWarnings(groups []group.Group) (warnings []string) {
 	cuts := map[int32]PartitionTrim{}
 	for _, c := range p.Cuts {
 		cuts[c.Partition] = c

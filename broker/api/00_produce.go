@@ -84,7 +84,7 @@ func (h *Handler) produce(ctx context.Context, c call, out *wire.Out) (DeferredR
 	if p.deniedCode = h.authorizeTxnID(p); p.req.TransactionID != nil && p.deniedCode == codeNone {
 		h.verifyTxn(ctx, p, img)
 	}
-	held := h.appendAll(p, img, c.holds.retry())
+	held := h.appendAllBatches(p, img, c.holds.retry())
 	c.Quota.ChargeWork()
 	if err := p.submitForward(ctx); err != nil {
 		p.free()
@@ -108,12 +108,12 @@ func (h *Handler) produce(ctx context.Context, c call, out *wire.Out) (DeferredR
 		return nil, nil
 	}
 	p.detachFromFrame()
-	p.holdBatches(held)
+	p.queueForDiskSpace(held)
 	return p, nil
 }
 
-// topic returns the request's i-th topic, or an error code if the request may not write to it.
-func (p *produceState) topic(img *image.Image, i int) (*image.Topic, int16) {
+// writableTopic returns the request's i-th topic, or an error code if the request may not write to it.
+func (p *produceState) writableTopic(img *image.Image, i int) (*image.Topic, int16) {
 	switch from := &p.req.Topics[i]; {
 	case p.deniedCode != codeNone:
 		return nil, p.deniedCode
@@ -124,13 +124,13 @@ func (p *produceState) topic(img *image.Image, i int) (*image.Topic, int16) {
 	}
 }
 
-func (p *produceState) result(at partitionAck) *kmsg.ProduceResponseTopicPartition {
+func (p *produceState) partitionResult(at partitionAck) *kmsg.ProduceResponseTopicPartition {
 	return &p.resp.Topics[at.topic].Partitions[at.partition]
 }
 
-// appendAll appends the request's batches and fills the response. It returns the batches
+// appendAllBatches appends the request's batches and fills the response. It returns the batches
 // that must wait for disk space, which includes those of blocked partitions.
-func (h *Handler) appendAll(p *produceState, img *image.Image, blocked map[cluster.TopicPartition]error) (held []heldBatch) {
+func (h *Handler) appendAllBatches(p *produceState, img *image.Image, blocked map[cluster.TopicPartition]error) (held []heldBatch) {
 	var client traffic.Client
 	if p.inbound == nil {
 		client = h.trafficCounter(p.call, p.call.from.Zone)
@@ -145,7 +145,7 @@ func (h *Handler) appendAll(p *produceState, img *image.Image, blocked map[clust
 			to.Partitions = nil
 		}
 		to.Partitions = resize(to.Partitions, len(from.Partitions))
-		topic, code := p.topic(img, i)
+		topic, code := p.writableTopic(img, i)
 		for j := range from.Partitions {
 			result := &to.Partitions[j]
 			*result = kmsg.ProduceResponseTopicPartition{}
@@ -182,10 +182,10 @@ func (h *Handler) appendAll(p *produceState, img *image.Image, blocked map[clust
 	return held
 }
 
-// appendOne appends to one partition and fills its result. On a full disk it
+// appendToPartition appends to one partition and fills its result. On a full disk it
 // returns the cause and leaves records and result unchanged.
-func (h *Handler) appendOne(p *produceState, topic *image.Topic, records []byte, at partitionAck) (_ PendingAck, full error) {
-	result := p.result(at)
+func (h *Handler) appendToPartition(p *produceState, topic *image.Topic, records []byte, at partitionAck) (_ PendingAck, full error) {
+	result := p.partitionResult(at)
 	replica, code := h.replica(topic, result.Partition)
 	if code == codeKafkaStorageError {
 		if _, err := h.cfg.Replicas.Get(cluster.TopicPartition{Topic: topic.ID, Partition: result.Partition}); lacksSpace(err) {

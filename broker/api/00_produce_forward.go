@@ -33,7 +33,7 @@ func (p *produceState) shouldForward(img *image.Image, topic *image.Topic, index
 // prepareForward validates a batch on this broker's replica and queues it for forwarding. The client's quota
 // thus pays for the validation, and the leader appends the bytes that went to the object store.
 func (p *produceState) prepareForward(topic *image.Topic, at partitionAck, records []byte, held error) {
-	result := p.result(at)
+	result := p.partitionResult(at)
 	replica, code := p.h.replica(topic, result.Partition)
 	hosted, ok := replica.(HostedPartition)
 	set, out := p.checkRecordFormat(records)
@@ -117,7 +117,7 @@ func (p *produceState) awaitLeaders(ctx context.Context) error {
 		return ctx.Err()
 	}
 	for i, at := range p.outbound.places {
-		switch r, result := p.outbound.pending.Result(i), p.result(at); {
+		switch r, result := p.outbound.pending.Result(i), p.partitionResult(at); {
 		case errors.Is(r.Err, forward.ErrTimedOut):
 			setTimedOut(result)
 		case r.Err != nil: // this code makes every client ask for the metadata again
@@ -175,13 +175,13 @@ func (s *forwardSession) Append(ctx context.Context, receiver cluster.BrokerID, 
 	if w.TransactionalID != nil {
 		s.h.verifyTxn(ctx, p, img)
 	}
-	held := s.h.appendAll(p, img, s.conn.holds.retry())
+	held := s.h.appendAllBatches(p, img, s.conn.holds.retry())
 	p.req.Topics = nil
 	for i := range w.Batches {
 		w.Batches[i].Records = nil
 	}
 	p.detachFromFrame()
-	if p.holdBatches(held); w.Acks == 0 { // with acks=0, batches do not wait for disk space
+	if p.queueForDiskSpace(held); w.Acks == 0 { // with acks=0, batches do not wait for disk space
 		s.conn.holds.refuseAll()
 	}
 	return func() (results []forward.Result) {

@@ -25,16 +25,16 @@ const (
 	diskFullHoldMax = 25 * time.Second
 	// holdRetryInterval is how often batches that wait for disk space are retried.
 	holdRetryInterval = 50 * time.Millisecond
-	// holdPause is how long, after refusing batches that waited for disk space, a connection refuses new ones without waiting.
+	// diskFullRefusalWindow is how long, after refusing batches that waited for disk space, a connection refuses new ones without waiting.
 	// Requests that arrive that soon were sent before the refusal, and must not overtake the client's retry. It is shorter than
 	// the clients' retry back-off.
-	holdPause = 50 * time.Millisecond
+	diskFullRefusalWindow = 50 * time.Millisecond
 	// holdBytesMax is how many bytes may wait for disk space before their connection stops reading.
 	holdBytesMax = 4 << 20
 )
 
-// holdDuration is how long a batch may wait for disk space. A sixth of the timeout is left for the response.
-func holdDuration(timeout time.Duration) time.Duration {
+// diskFullWaitLimit is how long a batch may wait for disk space. A sixth of the timeout is left for the response.
+func diskFullWaitLimit(timeout time.Duration) time.Duration {
 	return min(timeout-timeout/6, diskFullHoldMax)
 }
 
@@ -50,12 +50,14 @@ type heldBatch struct {
 	cause   error
 }
 
-func (b *heldBatch) result() *kmsg.ProduceResponseTopicPartition { return b.produce.result(b.at) }
+func (b *heldBatch) result() *kmsg.ProduceResponseTopicPartition {
+	return b.produce.partitionResult(b.at)
+}
 
-// holdBatches queues the batches that found the disk full, to retry them later.
-func (p *produceState) holdBatches(held []heldBatch) {
+// queueForDiskSpace queues the batches that found the disk full, to retry them later.
+func (p *produceState) queueForDiskSpace(held []heldBatch) {
 	if len(held) > 0 {
-		p.holding, p.holdUntil = true, time.Now().Add(holdDuration(time.Until(p.deadline)))
+		p.holding, p.holdUntil = true, time.Now().Add(diskFullWaitLimit(time.Until(p.deadline)))
 		p.call.holds.add(p.h, held)
 	}
 }
@@ -100,7 +102,7 @@ func (q *heldBatchQueue) clearLocked() {
 	q.batches, q.emptied = nil, nil
 }
 
-// add queues batches to wait for disk space, or refuses them within holdPause of a refusal.
+// add queues batches to wait for disk space, or refuses them within diskFullRefusalWindow of a refusal.
 func (q *heldBatchQueue) add(h *Handler, batches []heldBatch) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -127,7 +129,7 @@ func (q *heldBatchQueue) retry() map[cluster.TopicPartition]error {
 		if blocked[tp] != nil {
 			return false
 		}
-		if b.at.ack, blocked[tp] = q.h.appendOne(b.produce, b.topic, b.records, b.at); b.at.ack != nil {
+		if b.at.ack, blocked[tp] = q.h.appendToPartition(b.produce, b.topic, b.records, b.at); b.at.ack != nil {
 			b.produce.pendingAcks = append(b.produce.pendingAcks, b.at)
 		}
 		return blocked[tp] == nil
@@ -138,8 +140,8 @@ func (q *heldBatchQueue) retry() map[cluster.TopicPartition]error {
 	return blocked
 }
 
-// has reports whether a batch of p is waiting for disk space. p must be the connection's oldest unanswered request.
-func (q *heldBatchQueue) has(p *produceState) bool {
+// hasBatchOf reports whether a batch of p is waiting for disk space. p must be the connection's oldest unanswered request.
+func (q *heldBatchQueue) hasBatchOf(p *produceState) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return len(q.batches) > 0 && q.batches[0].produce == p
@@ -151,7 +153,7 @@ func (q *heldBatchQueue) refuseAll() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if len(q.batches) > 0 {
-		q.resume = time.Now().Add(holdPause)
+		q.resume = time.Now().Add(diskFullRefusalWindow)
 		q.refuseAllLocked()
 	}
 }
@@ -171,7 +173,7 @@ func (p *produceState) awaitDiskSpace(ctx context.Context) {
 	defer giveUp.Stop()
 	tick := time.NewTicker(holdRetryInterval)
 	defer tick.Stop()
-	for q.has(p) {
+	for q.hasBatchOf(p) {
 		select {
 		case <-tick.C:
 			q.retry()

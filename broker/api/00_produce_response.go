@@ -35,7 +35,7 @@ func (p *produceState) respond(out *wire.Out) {
 // wrong broker.
 func (p *produceState) addLeaderHint(t *kmsg.ProduceResponseTopic, result *kmsg.ProduceResponseTopicPartition) {
 	img := p.h.cfg.Cluster.Image()
-	topic, code := topicFor(img, p.req.Version >= 13, t.Topic, t.TopicID)
+	topic, code := lookUpTopic(img, p.req.Version >= 13, t.Topic, t.TopicID)
 	if code != codeNone || int(result.Partition) >= len(topic.Partitions) { // deleted meanwhile
 		return
 	}
@@ -86,7 +86,7 @@ func (p *produceState) awaitResults(ctx context.Context) error {
 		return err
 	}
 	for _, w := range p.pendingAcks {
-		switch result := p.result(w); {
+		switch result := p.partitionResult(w); {
 		case !w.pending():
 			p.setAckResult(result, w.ack)
 		case p.mayHaveLostLeadership(w):
@@ -145,7 +145,7 @@ func (p *produceState) awaitAcks(ctx context.Context) error {
 // cut off learns of no successor, and its client would wait for the request's timeout.
 func (p *produceState) mayHaveLostLeadership(w partitionAck) bool {
 	to := &p.resp.Topics[w.topic]
-	topic, code := topicFor(p.h.cfg.Cluster.Image(), p.call.Version >= 13, to.Topic, to.TopicID)
+	topic, code := lookUpTopic(p.h.cfg.Cluster.Image(), p.call.Version >= 13, to.Topic, to.TopicID)
 	return code == codeNone && p.h.mayHaveLostLeadership(topic, to.Partitions[w.partition].Partition)
 }
 

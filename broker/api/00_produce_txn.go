@@ -77,17 +77,17 @@ func (h *Handler) verifyTxn(ctx context.Context, p *produceState, img *image.Ima
 	}
 	v.TransactionalID = strings.Clone(*p.req.TransactionID) // the call may outlive the frame
 	for i, err := range h.cfg.Verifier.Verify(ctx, v) {
-		asked[i].refusal = verifyOutcome(err, p.req.Version)
+		asked[i].refusal = txnVerificationOutcome(err, p.req.Version)
 	}
 }
 
 // collectTxnBatches fills p.txn with the transactional batches and returns them in request order. It skips batches that
-// appendOne will refuse anyway, and forwarded batches, which the partition leader verifies.
+// appendToPartition will refuse anyway, and forwarded batches, which the partition leader verifies.
 func (p *produceState) collectTxnBatches(img *image.Image) (batches []*txnBatch) {
 	p.txn = map[cluster.TopicPartition]*txnBatch{}
 	for i := range p.req.Topics {
 		from := &p.req.Topics[i]
-		topic, code := p.topic(img, i)
+		topic, code := p.writableTopic(img, i)
 		if code != codeNone || topic.Internal {
 			continue
 		}
@@ -120,7 +120,7 @@ func (h *Handler) checkTxnBatches(batches []*txnBatch) outcome {
 
 // requireTransactions refuses a write unless the cluster's format level allows transactions.
 func (h *Handler) requireTransactions() outcome {
-	switch code, text := h.ensureTransactionsLevel(math.MaxInt16); code {
+	switch code, text := h.ensureTransactionsFormatLevel(math.MaxInt16); code {
 	case codeNone:
 		return outcome{}
 	case codeCoordinatorNotAvailable:
@@ -131,14 +131,14 @@ func (h *Handler) requireTransactions() outcome {
 }
 
 func (h *Handler) beginVerification(b *txnBatch) {
-	b.refusal = h.asLeader(b.topic, b.partition, func(replica Partition) (err error) {
+	b.refusal = h.withLeaderReplica(b.topic, b.partition, func(replica Partition) (err error) {
 		b.guard, err = replica.BeginVerification(b.write)
 		return err
 	})
 }
 
-// verifyOutcome turns a coordinator's answer into one that a producer understands.
-func verifyOutcome(err error, version int16) outcome {
+// txnVerificationOutcome turns a coordinator's answer into one that a producer understands.
+func txnVerificationOutcome(err error, version int16) outcome {
 	switch {
 	case errors.Is(err, txn.ErrProducerFenced):
 		return errorOutcome(codeInvalidProducerEpoch, messageOf(err))
@@ -159,8 +159,8 @@ func (p *produceState) txnGuard(topic *image.Topic, index int32) (producerstate.
 	return producerstate.VerificationGuard{}, errorOutcome(codeTxnIDAuthorizationFailed, "A transactional batch needs a transactional id in its request")
 }
 
-// asLeader runs fn on a replica that this broker leads, or is about to lead.
-func (h *Handler) asLeader(topic *image.Topic, index int32, fn func(Partition) error) outcome {
+// withLeaderReplica runs fn on a replica that this broker leads, or is about to lead.
+func (h *Handler) withLeaderReplica(topic *image.Topic, index int32, fn func(Partition) error) outcome {
 	try := func() outcome {
 		replica, code := h.replica(topic, index)
 		switch {

@@ -146,12 +146,12 @@ func (f *fetchState) prepare() {
 	f.minBytes = min(int(req.MinBytes), f.maxBytes)
 	f.deadline = time.Now().Add(time.Duration(max(req.MaxWaitMillis, 0)) * time.Millisecond)
 	if f.session.incremental {
-		f.session.handle.EachPartition(f.growParts, func(p *fetchsession.CachedPartition) { f.addSessionPartition(p, replica) })
+		f.session.handle.EachPartition(f.resetPartitions, func(p *fetchsession.CachedPartition) { f.addSessionPartition(p, replica) })
 		return
 	}
-	f.growParts(requestedPartitionCount(req))
+	f.resetPartitions(requestedPartitionCount(req))
 	for i := range req.Topics {
-		topic, code := f.topic(req.Version >= 13, req.Topics[i].Topic, req.Topics[i].TopicID)
+		topic, code := f.readableTopic(req.Version >= 13, req.Topics[i].Topic, req.Topics[i].TopicID)
 		for j := range req.Topics[i].Partitions {
 			ask := f.partitionRequest(&req.Topics[i], &req.Topics[i].Partitions[j])
 			f.addPartition(&ask, replica, topic, code)
@@ -159,19 +159,19 @@ func (f *fetchState) prepare() {
 	}
 }
 
-// topic finds a topic that the caller may read.
-func (f *fetchState) topic(byID bool, name string, id [16]byte) (*image.Topic, int16) {
+// readableTopic finds a topic that the caller may read.
+func (f *fetchState) readableTopic(byID bool, name string, id [16]byte) (*image.Topic, int16) {
 	switch {
 	case f.denied:
 		return nil, codeTopicAuthorizationFailed
 	case f.follower:
-		return topicFor(f.img, byID, name, id)
+		return lookUpTopic(f.img, byID, name, id)
 	}
 	return f.h.permittedTopic(f.call, access.Read, f.img, byID, name, id)
 }
 
-// growParts empties parts and makes room for n partitions.
-func (f *fetchState) growParts(n int) { f.parts = slices.Grow(f.parts[:0], n) }
+// resetPartitions empties parts and makes room for n partitions.
+func (f *fetchState) resetPartitions(n int) { f.parts = slices.Grow(f.parts[:0], n) }
 
 // requestedPartitionCount counts the partitions that a request names.
 func requestedPartitionCount(req *kmsg.FetchRequest) int {
@@ -210,22 +210,22 @@ func (f *fetchState) findReplica(p *fetchPartition, topic *image.Topic, replica 
 	}
 	p.topic, p.image = topic, topic.Partitions[index]
 	if p.code == codeNone && replica >= 0 {
-		p.code = codeForFollower(p.image, replica)
+		p.code = replicaFetchRefusalCode(p.image, replica)
 	}
 	if p.code == codeNone && replica != debuggingReplica && f.h.isOutOfISR(p.image) {
 		p.code = codeNotLeaderOrFollower
 	}
 	if p.code == codeNone && replica != debuggingReplica {
-		steerFetch(f, p)
+		applyZoneRoutingToFetch(f, p)
 	}
 	f.failed = f.failed || p.code != codeNone
 }
 
 // readLocal reads every partition in order within the response's byte budget. It reserves
 // budget for the partitions that need a remote read.
-func (f *fetchState) readLocal() { f.readParts(true) }
+func (f *fetchState) readLocal() { f.readLocalPartitions(true) }
 
-func (f *fetchState) readParts(reserveRemote bool) {
+func (f *fetchState) readLocalPartitions(reserveRemote bool) {
 	f.bytes, f.remote = 0, false
 	budget, first := f.maxBytes, true
 	for i := range f.parts {
@@ -233,15 +233,15 @@ func (f *fetchState) readParts(reserveRemote bool) {
 		if p.partition == nil || p.code != codeNone {
 			continue
 		}
-		if f.h.leaderMayBeStale(p.image) || f.h.compactionFloorMayBeStale(f.img, p.topic, p.image) {
+		if f.h.leaderMayBeStale(p.image) || f.h.mayHaveMissedTombstoneRemoval(f.img, p.topic, p.image) {
 			p.code, f.failed = codeNotLeaderOrFollower, true
 			continue
 		}
 		// Before version 3 a request has no limit but those of its partitions.
 		p.read.MaxBytes, p.read.MinOneBatch = min(p.maxBytes, budget), first || f.req.Version < 3
-		res, err := readPart(f, p)
+		res, err := readLocalPartition(f, p)
 		if err != nil {
-			p.code = f.codeOfRead(p, err)
+			p.code = f.readErrorCode(p, err)
 			f.failed = true
 			continue
 		}
@@ -260,7 +260,7 @@ func (f *fetchState) readParts(reserveRemote bool) {
 	}
 }
 
-func (f *fetchState) codeOfRead(p *fetchPartition, err error) int16 {
+func (f *fetchState) readErrorCode(p *fetchPartition, err error) int16 {
 	code := codeOf(err)
 	if errors.Is(err, partition.ErrPastEnd) {
 		f.markOutOfRange(p)
@@ -438,7 +438,7 @@ func (f *fetchState) mergeRemoteResult(p *fetchPartition, result partition.ReadR
 		f.bytes += result.Bytes
 	case errors.Is(err, partition.ErrRemoteTimeout), errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
 	default:
-		p.code = f.codeOfRead(p, err)
+		p.code = f.readErrorCode(p, err)
 		f.failed = true
 	}
 }
@@ -471,9 +471,9 @@ func (f *fetchState) rereadLocal() {
 			continue
 		}
 		p.read.MaxBytes, p.read.MinOneBatch = min(p.maxBytes, f.maxBytes-f.bytes), f.bytes == 0
-		res, err := readPart(f, p)
+		res, err := readLocalPartition(f, p)
 		if err != nil {
-			p.code = f.codeOfRead(p, err)
+			p.code = f.readErrorCode(p, err)
 			f.failed = true
 			continue
 		}

@@ -33,7 +33,7 @@ func (f *fetchState) readRemoteWithinLimit(ctx context.Context) (begun <-chan st
 	}
 	if !held.turn.HasBegun() {
 		f.releaseRegions()
-		f.readParts(false)
+		f.readLocalPartitions(false)
 		if f.bytes == 0 && f.canRespond(time.Now()) {
 			time.Sleep(remoteCacheWait) // a client that does not wait must not spin
 		}

@@ -82,7 +82,7 @@ func (f *fetchState) downConvert(ctx context.Context) {
 		f.dropAllRecords()
 		return
 	}
-	wait, cancel := context.WithDeadline(ctx, later(f.deadline, time.Now().Add(remoteCacheWait)))
+	wait, cancel := context.WithDeadline(ctx, laterTime(f.deadline, time.Now().Add(remoteCacheWait)))
 	defer cancel()
 	if d.bytes.Acquire(wait, int64(room)) != nil {
 		f.h.cfg.LimitHit(LimitConvertedBytes)
@@ -110,7 +110,7 @@ func (f *fetchState) downConvert(ctx context.Context) {
 		p.result.Release()
 		p.result.Bytes = len(set)
 		if err != nil {
-			p.code = f.codeOfRead(p, err)
+			p.code = f.readErrorCode(p, err)
 			f.failed = true
 		}
 		if len(set) > 0 {
@@ -120,7 +120,7 @@ func (f *fetchState) downConvert(ctx context.Context) {
 	}
 }
 
-func later(a, b time.Time) time.Time {
+func laterTime(a, b time.Time) time.Time {
 	if a.After(b) {
 		return a
 	}

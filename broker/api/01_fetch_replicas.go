@@ -18,9 +18,9 @@ func fetcherBrokerID(replica int32) cluster.BrokerID {
 	return max(cluster.BrokerID(replica), cluster.NoBroker)
 }
 
-// codeForFollower refuses a client's fetch that carries a broker's id. Such a fetch
+// replicaFetchRefusalCode refuses a client's fetch that carries a broker's id. Such a fetch
 // would acknowledge records in that broker's name. Followers use broker/replication.
-func codeForFollower(p *image.Partition, id cluster.BrokerID) int16 {
+func replicaFetchRefusalCode(p *image.Partition, id cluster.BrokerID) int16 {
 	if id == p.Leader || !slices.Contains(p.Replicas, id) {
 		return codeNotLeaderOrFollower
 	}
@@ -75,7 +75,7 @@ func (f *fetchState) confirmOutOfRange(ctx context.Context) {
 		if !p.needsConfirmation {
 			continue
 		}
-		topic, code := topicFor(img, f.req.Version >= 13, p.key.Name, p.key.ID)
+		topic, code := lookUpTopic(img, f.req.Version >= 13, p.key.Name, p.key.ID)
 		if !confirmed || code != codeNone || int(p.key.Partition) >= len(topic.Partitions) ||
 			topic.Partitions[p.key.Partition].LeaderEpoch != p.image.LeaderEpoch {
 			p.code = codeNotLeaderOrFollower

@@ -37,7 +37,7 @@ func (f *fetchState) write(out *wire.Out) {
 	for parts := f.parts; len(parts) > 0; {
 		var topic []fetchPartition
 		topic, parts = cutNextTopic(parts)
-		e.topic(topic)
+		e.encodeTopic(topic)
 	}
 	e.leaderEndpoints()
 	out.End()
@@ -67,7 +67,7 @@ func topicCount(parts []fetchPartition) int {
 	return n
 }
 
-func (e *fetchEncoder) topic(parts []fetchPartition) {
+func (e *fetchEncoder) encodeTopic(parts []fetchPartition) {
 	if len(parts) == 0 {
 		return
 	}
@@ -78,7 +78,7 @@ func (e *fetchEncoder) topic(parts []fetchPartition) {
 	}
 	e.arrayLen(len(parts))
 	for i := range parts {
-		e.part(parts[i].key.Partition, &parts[i])
+		e.encodePartition(parts[i].key.Partition, &parts[i])
 	}
 	e.emptyTags()
 }
@@ -91,7 +91,7 @@ type fetchEncoder struct {
 	leaderIDs []cluster.BrokerID // leaders that the response names
 }
 
-func (e *fetchEncoder) part(index int32, p *fetchPartition) {
+func (e *fetchEncoder) encodePartition(index int32, p *fetchPartition) {
 	if p.code == codeNone && p.hasOffsets {
 		mark := e.out.Mark()
 		if e.partitionData(index, p) {

@@ -54,11 +54,11 @@ func (f *fetchState) addSessionPartition(p *fetchsession.CachedPartition, replic
 	var topic *image.Topic
 	var code int16
 	if !f.session.header.ByID {
-		topic, code = f.topic(false, p.Name, p.ID)
-	} else if topic, code = f.topic(true, "", p.ID); code == codeNone {
+		topic, code = f.readableTopic(false, p.Name, p.ID)
+	} else if topic, code = f.readableTopic(true, "", p.ID); code == codeNone {
 		p.Topic = topic.Name
 	} else if code == codeUnknownTopicID && p.Topic != "" {
-		if _, code = f.topic(false, p.Topic, p.ID); code == codeNone {
+		if _, code = f.readableTopic(false, p.Topic, p.ID); code == codeNone {
 			code = codeInconsistentTopicID
 		}
 	}

@@ -11,24 +11,24 @@ import (
 	"strandline/metadata/image"
 )
 
-// steerFetch lets an in-sync follower of a bucket topic serve a consumer. If Metadata no longer advertises this broker to the
+// applyZoneRoutingToFetch lets an in-sync follower of a bucket topic serve a consumer. If Metadata no longer advertises this broker to the
 // consumer as leader, it refuses one fetch so that the consumer refreshes. Only the connection's reader calls it.
 //
 // A consumer that sends a leader epoch is not refused here, since the epoch rises whenever the advertised leader changes. Nor
 // is one that returns, or was never routed to this broker: its Metadata requests may be attributed to another zone, so the
 // refusal could repeat for ever.
-func steerFetch(f *fetchState, p *fetchPartition) {
-	if p.topic.Bucket() && f.h.answersForLeader(p.topic, p.key.Partition) {
+func applyZoneRoutingToFetch(f *fetchState, p *fetchPartition) {
+	if p.topic.Bucket() && f.h.isInSyncBucketFollower(p.topic, p.key.Partition) {
 		p.read.AnyReplica, p.read.PastEnd = true, true
 	}
-	if p.read.CurrentLeaderEpoch == cluster.NoLeaderEpoch && f.h.noLongerAdvertised(&f.call, f.img, p.topic, p.key.Partition) {
+	if p.read.CurrentLeaderEpoch == cluster.NoLeaderEpoch && f.h.stoppedBeingAdvertisedLeader(&f.call, f.img, p.topic, p.key.Partition) {
 		p.code = codeNotLeaderOrFollower
 	}
 }
 
-// noLongerAdvertised reports whether Metadata used to advertise this broker to the client as the leader of a fetched partition,
+// stoppedBeingAdvertisedLeader reports whether Metadata used to advertise this broker to the client as the leader of a fetched partition,
 // but no longer does. It returns true only once per change.
-func (h *Handler) noLongerAdvertised(c *call, img *image.Image, t *image.Topic, index int32) bool {
+func (h *Handler) stoppedBeingAdvertisedLeader(c *call, img *image.Image, t *image.Topic, index int32) bool {
 	if !t.Bucket() && !c.from.Steered || len(t.Partitions[index].Replicas) == 1 {
 		return false
 	}
@@ -47,9 +47,9 @@ func (h *Handler) noLongerAdvertised(c *call, img *image.Image, t *image.Topic, 
 	return false
 }
 
-// readPart reads a partition from the local log. A follower that answers for the leader cannot validate an offset that
+// readLocalPartition reads a partition from the local log. A follower that answers for the leader cannot validate an offset that
 // its log lacks. It returns no records, and leaves the check to checkPositionsWithLeaders.
-func readPart(f *fetchState, p *fetchPartition) (partition.ReadResult, error) {
+func readLocalPartition(f *fetchState, p *fetchPartition) (partition.ReadResult, error) {
 	res, err := p.partition.Read(p.read)
 	if p.read.PastEnd && (errors.Is(err, partition.ErrPastEnd) || res.Diverging != nil) {
 		res.Diverging, err = nil, nil
@@ -81,7 +81,7 @@ func checkPositionsWithLeaders(ctx context.Context, f *fetchState) {
 			if epoch < 0 {
 				epoch = p.image.LeaderEpoch // the current epoch ends at the leader's log end
 			}
-			addForwardedEpoch(&asks, f.h.cfg.Broker.NodeID, p.topic, &ends[i], kmsg.OffsetForLeaderEpochRequestTopicPartition{
+			queueEpochLookupForLeader(&asks, f.h.cfg.Broker.NodeID, p.topic, &ends[i], kmsg.OffsetForLeaderEpochRequestTopicPartition{
 				Partition: p.key.Partition, CurrentLeaderEpoch: int32(p.image.LeaderEpoch), LeaderEpoch: int32(epoch),
 			})
 		}

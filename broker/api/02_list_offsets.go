@@ -27,7 +27,7 @@ func (h *Handler) listOffsets(ctx context.Context, c call, req *kmsg.ListOffsets
 		wait = 0 // this version has no timeout field; ignore the decoder's default
 	}
 	img := h.cfg.Cluster.Image()
-	ctx, cancel := timeoutOr(ctx, wait, h.configLayers(img, nil).DynamicDuration("remote.list.offsets.request.timeout.ms", h.cfg.Broker.RemoteListTimeout))
+	ctx, cancel := withTimeoutOrDefault(ctx, wait, h.configLayers(img, nil).DynamicDuration("remote.list.offsets.request.timeout.ms", h.cfg.Broker.RemoteListTimeout))
 	defer cancel()
 	resp := kmsg.NewPtrListOffsetsResponse()
 	var (
@@ -52,7 +52,7 @@ func (h *Handler) listOffsets(ctx context.Context, c call, req *kmsg.ListOffsets
 			if twice[at] > 0 {
 				twice[at] = duplicateAnswered
 			}
-			t.Partitions = append(t.Partitions, noOffset(a.Partition, code))
+			t.Partitions = append(t.Partitions, emptyListOffsetsResult(a.Partition, code))
 			p := &t.Partitions[len(t.Partitions)-1]
 			switch {
 			case code == codeTopicAuthorizationFailed:
@@ -115,7 +115,7 @@ func (h *Handler) forwardListOffsets(ctx context.Context, version int16, leaders
 	})
 }
 
-func noOffset(index int32, code int16) kmsg.ListOffsetsResponseTopicPartition {
+func emptyListOffsetsResult(index int32, code int16) kmsg.ListOffsetsResponseTopicPartition {
 	p := kmsg.NewListOffsetsResponseTopicPartition()
 	p.Partition, p.ErrorCode = index, code
 	p.Offset, p.Timestamp, p.LeaderEpoch = int64(cluster.NoOffset), -1, int32(cluster.NoLeaderEpoch)

@@ -31,7 +31,7 @@ func (h *Handler) metadata(_ context.Context, c call, req *kmsg.MetadataRequest)
 	img := h.cfg.Cluster.Image()
 	resp := kmsg.NewPtrMetadataResponse()
 	for _, b := range img.Brokers() {
-		if e, ok := endpointOn(b, c.Listener); ok && h.listsBroker(img, b, c.ClientID) {
+		if e, ok := endpointOn(b, c.Listener); ok && h.shouldListBroker(img, b, c.ClientID) {
 			m := kmsg.NewMetadataResponseBroker()
 			m.NodeID, m.Host, m.Port, m.Rack = e.id, e.host, e.port, e.rack
 			resp.Brokers = append(resp.Brokers, m)
@@ -40,7 +40,7 @@ func (h *Handler) metadata(_ context.Context, c call, req *kmsg.MetadataRequest)
 	if id := img.ClusterID(); id != "" {
 		resp.ClusterID = &id
 	}
-	resp.ControllerID = h.controllerFor(img, c.Listener)
+	resp.ControllerID = h.advertisedControllerID(img, c.Listener)
 	resp.AuthorizedOperations = operationsNotRequested
 	if req.IncludeClusterAuthorizedOperations && req.Version <= 10 {
 		resp.AuthorizedOperations = h.authorizedClusterOperations(c)
@@ -81,7 +81,7 @@ func refuseTopicIDs(req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
 		if name == nil {
 			name = kmsg.StringPtr("")
 		}
-		resp.Topics = append(resp.Topics, missingTopic(name, asked.TopicID, codeInvalidRequest))
+		resp.Topics = append(resp.Topics, topicMetadataError(name, asked.TopicID, codeInvalidRequest))
 	}
 	return resp
 }
@@ -107,24 +107,24 @@ func (h *Handler) describeRequestedTopics(img *image.Image, c call, req *kmsg.Me
 			if t, code := h.permittedTopic(c, access.Describe, img, true, "", asked.TopicID); code == codeNone {
 				resp.Topics = append(resp.Topics, h.describeTopic(img, t, c, req))
 			} else {
-				resp.Topics = append(resp.Topics, missingTopic(nil, asked.TopicID, code))
+				resp.Topics = append(resp.Topics, topicMetadataError(nil, asked.TopicID, code))
 			}
 			continue
 		}
 		t, code := h.permittedTopic(c, access.Describe, img, false, *asked.Topic, [16]byte{})
 		if code == codeTopicAuthorizationFailed {
-			resp.Topics = append(resp.Topics, missingTopic(asked.Topic, [16]byte{}, code))
+			resp.Topics = append(resp.Topics, topicMetadataError(asked.Topic, [16]byte{}, code))
 			continue
 		}
 		if h.isAutoCreating(*asked.Topic) {
-			resp.Topics = append(resp.Topics, missingTopic(asked.Topic, [16]byte{}, h.creationPendingCode()))
+			resp.Topics = append(resp.Topics, topicMetadataError(asked.Topic, [16]byte{}, h.creationPendingCode()))
 			continue
 		}
 		if code == codeNone {
 			resp.Topics = append(resp.Topics, h.describeTopic(img, t, c, req))
 			continue
 		}
-		m := missingTopic(asked.Topic, [16]byte{}, h.handleMissingTopic(c, *asked.Topic, req))
+		m := topicMetadataError(asked.Topic, [16]byte{}, h.handleMissingTopic(c, *asked.Topic, req))
 		m.IsInternal = cluster.IsInternalTopic(*asked.Topic)
 		if req.IncludeTopicAuthorizedOperations && m.ErrorCode != codeTopicAuthorizationFailed {
 			m.AuthorizedOperations = h.authorizedOperations(c, topicOperations, access.Topic, *asked.Topic)
@@ -166,7 +166,7 @@ func (h *Handler) creationPendingCode() int16 {
 	return codeUnknownTopicOrPartition
 }
 
-func missingTopic(name *string, id [16]byte, code int16) kmsg.MetadataResponseTopic {
+func topicMetadataError(name *string, id [16]byte, code int16) kmsg.MetadataResponseTopic {
 	m := kmsg.NewMetadataResponseTopic()
 	m.Topic, m.TopicID, m.ErrorCode, m.AuthorizedOperations = name, id, code, operationsNotRequested
 	return m
@@ -189,8 +189,8 @@ func (h *Handler) describeTopic(img *image.Image, t *image.Topic, c call, req *k
 	return m
 }
 
-// leaderFor returns the leader id and error code to report to clients of the given listener.
-func leaderFor(img *image.Image, leader cluster.BrokerID, listener string) (int32, int16) {
+// leaderOnListener returns the leader id and error code to report to clients of the given listener.
+func leaderOnListener(img *image.Image, leader cluster.BrokerID, listener string) (int32, int16) {
 	if leader == cluster.NoBroker {
 		return int32(cluster.NoBroker), codeLeaderNotAvailable
 	}

@@ -37,11 +37,11 @@ func (h *Handler) BrokersChanged() {
 	h.fenced.at = next
 }
 
-// listsBroker reports whether a broker belongs in Metadata's broker list. Once the cluster
+// shouldListBroker reports whether a broker belongs in Metadata's broker list. Once the cluster
 // uses transactions, a fenced broker stays for one session timeout, as a dead one does in
 // Kafka. Transactional clients hang or fail if their coordinator leaves the list before
 // they have found the next one.
-func (h *Handler) listsBroker(img *image.Image, b *image.Broker, clientID []byte) bool {
+func (h *Handler) shouldListBroker(img *image.Image, b *image.Broker, clientID []byte) bool {
 	if !b.Fenced {
 		return true
 	}

@@ -46,7 +46,7 @@ func (h *Handler) offsetCommit(ctx context.Context, c call, req *kmsg.OffsetComm
 			case !hasPartition(topic, p.Partition):
 				a.ErrorCode = codeUnknownTopicOrPartition
 			default:
-				commit.Partitions = append(commit.Partitions, commitPartition(topic, p))
+				commit.Partitions = append(commit.Partitions, toCommitPartition(topic, p))
 				asked = append(asked, a)
 			}
 		}
@@ -75,7 +75,7 @@ func (h *Handler) offsetCommit(ctx context.Context, c call, req *kmsg.OffsetComm
 // years, so that adding it to now cannot overflow.
 const retentionMaxMs = 100 * 365 * 24 * 3600 * 1000
 
-func commitPartition(topic *image.Topic, p *kmsg.OffsetCommitRequestTopicPartition) group.CommitPartition {
+func toCommitPartition(topic *image.Topic, p *kmsg.OffsetCommitRequestTopicPartition) group.CommitPartition {
 	c := group.CommitPartition{
 		Topic: topic.Name, TopicID: topic.ID, Partition: p.Partition, Offset: cluster.Offset(p.Offset),
 		LeaderEpoch: cluster.LeaderEpoch(p.LeaderEpoch), Metadata: stringOrEmpty(p.Metadata),

@@ -45,7 +45,7 @@ func (h *Handler) offsetFetch(ctx context.Context, c call, req *kmsg.OffsetFetch
 	g := h.fetchGroupOffsets(ctx, c, img, req.Version, &asked, req.RequireStable)
 	resp.ErrorCode, resp.Topics = g.ErrorCode, []kmsg.OffsetFetchResponseTopic{}
 	if g.ErrorCode != codeNone && req.Version < 2 {
-		resp.ErrorCode, g.Topics = codeNone, failedTopics(asked.Topics, g.ErrorCode)
+		resp.ErrorCode, g.Topics = codeNone, offsetFetchErrorTopics(asked.Topics, g.ErrorCode)
 	}
 	for i := range g.Topics {
 		t := kmsg.NewOffsetFetchResponseTopic()
@@ -98,7 +98,7 @@ func (h *Handler) fetchGroupOffsets(
 	switch {
 	case err != nil:
 		answer.ErrorCode = h.groupErrorCode(9, asked.Group, err)
-	case h.mayHaveLostGroup(img, asked.Group):
+	case h.mayHaveLostGroupCoordination(img, asked.Group):
 		answer.ErrorCode = codeNotCoordinator
 	case req.All:
 		answer.Topics = slices.DeleteFunc(allTopicOffsets(img, version, res.Offsets), func(t kmsg.OffsetFetchResponseGroupTopic) bool {
@@ -125,7 +125,7 @@ func requestedTopicOffsets(asked []kmsg.OffsetFetchRequestGroupTopic, unknown ma
 			case len(offsets) == 0: // unreachable: the coordinator returns an entry for each partition
 				t.Partitions = append(t.Partitions, noCommittedOffset(partition, codeUnknownServerError))
 			default:
-				t.Partitions = append(t.Partitions, fetchedPartition(offsets[0]))
+				t.Partitions = append(t.Partitions, toOffsetFetchPartition(offsets[0]))
 				offsets = offsets[1:]
 			}
 		}
@@ -151,7 +151,7 @@ func allTopicOffsets(img *image.Image, version int16, offsets []group.FetchedOff
 			t.TopicID = topic.ID
 		}
 		for _, o := range rest[:n] {
-			t.Partitions = append(t.Partitions, fetchedPartition(o))
+			t.Partitions = append(t.Partitions, toOffsetFetchPartition(o))
 		}
 		if rest = rest[n:]; known || version < 10 {
 			topics = append(topics, t)
@@ -160,7 +160,7 @@ func allTopicOffsets(img *image.Image, version int16, offsets []group.FetchedOff
 	return topics
 }
 
-func failedTopics(asked []kmsg.OffsetFetchRequestGroupTopic, code int16) []kmsg.OffsetFetchResponseGroupTopic {
+func offsetFetchErrorTopics(asked []kmsg.OffsetFetchRequestGroupTopic, code int16) []kmsg.OffsetFetchResponseGroupTopic {
 	topics := make([]kmsg.OffsetFetchResponseGroupTopic, 0, len(asked))
 	for i := range asked {
 		t := kmsg.NewOffsetFetchResponseGroupTopic()
@@ -179,7 +179,7 @@ func noCommittedOffset(partition int32, code int16) kmsg.OffsetFetchResponseGrou
 	}
 }
 
-func fetchedPartition(o group.FetchedOffset) kmsg.OffsetFetchResponseGroupTopicPartition {
+func toOffsetFetchPartition(o group.FetchedOffset) kmsg.OffsetFetchResponseGroupTopicPartition {
 	return kmsg.OffsetFetchResponseGroupTopicPartition{
 		Partition: o.Partition, Offset: int64(o.Offset), LeaderEpoch: int32(o.LeaderEpoch), Metadata: &o.Metadata, ErrorCode: codeOf(o.Err),
 	}

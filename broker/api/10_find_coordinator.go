@@ -43,10 +43,10 @@ func (h *Handler) findCoordinator(ctx context.Context, c call, req *kmsg.FindCoo
 	denials := mapSlice(keys, func(key string) int16 { return h.authorizeCoordinatorKey(c, kind, key) })
 	var obstacle outcome
 	if kind == coordinatorTransaction && slices.Contains(denials, codeNone) {
-		if code, text := h.ensureTransactionsLevel(req.Version); code != codeNone {
+		if code, text := h.ensureTransactionsFormatLevel(req.Version); code != codeNone {
 			obstacle = errorOutcome(code, text)
 		} else {
-			h.awaitInternalTopic(ctx, txn.Topic, transactionsTopicFor)
+			h.awaitInternalTopic(ctx, txn.Topic, transactionsTopicSpec)
 		}
 	}
 	img := h.cfg.Cluster.Image()
@@ -107,7 +107,7 @@ func (h *Handler) coordinatorOf(img *image.Image, c call, kind int8, key string)
 	}
 	t, ok := img.Topic(topic)
 	if !ok && kind == coordinatorGroup {
-		h.createTopicAsync(groupsTopicFor(img, h.cfg.Broker))
+		h.createTopicAsync(offsetsTopicSpec(img, h.cfg.Broker))
 	}
 	if !ok || h.isAutoCreating(topic) || len(t.Partitions) == 0 {
 		return noEndpoint, codeCoordinatorNotAvailable

@@ -21,7 +21,7 @@ func (h *Handler) apiVersions(_ context.Context, c call, req *kmsg.ApiVersionsRe
 	c.zone.command = req.ClientSoftwareName == CommandSoftware
 	c.forecast.Java = req.ClientSoftwareName == "apache-kafka-java"
 	resp := kmsg.NewPtrApiVersionsResponse()
-	if resp.ErrorCode = h.checkClient(req); resp.ErrorCode == codeNone {
+	if resp.ErrorCode = h.validateAPIVersionsRequest(req); resp.ErrorCode == codeNone {
 		h.describeVersions(resp, req.Version)
 	}
 	return resp
@@ -37,7 +37,7 @@ func (h *Handler) refuseVersion(api *wire.API, q *wire.Request, out *wire.Out) {
 	respond(out, &wire.Request{Key: q.Key, CorrelationID: q.CorrelationID}, resp)
 }
 
-func (h *Handler) checkClient(req *kmsg.ApiVersionsRequest) int16 {
+func (h *Handler) validateAPIVersionsRequest(req *kmsg.ApiVersionsRequest) int16 {
 	if req.Version >= 3 && (!softwareNamePattern.MatchString(req.ClientSoftwareName) || !softwareNamePattern.MatchString(req.ClientSoftwareVersion)) {
 		return codeInvalidRequest
 	}

@@ -70,7 +70,7 @@ func (h *Handler) createTopics(ctx context.Context, c call, req *kmsg.CreateTopi
 		case !h.rights(c).MayList(access.DescribeConfigs, access.Topic, n.Name):
 			out.TopicID, out.ConfigErrorCode = res.Topics[i].ID, codeTopicAuthorizationFailed
 		default:
-			h.describeCreated(img, out, n, res.Topics[i])
+			h.fillCreatedTopicSettings(img, out, n, res.Topics[i])
 		}
 		quota.refundIfRefused(n, out.ErrorCode)
 	}
@@ -120,8 +120,8 @@ func newTopic(t *kmsg.CreateTopicsRequestTopic) (request.NewTopic, outcome) {
 	return n, outcome{}
 }
 
-// describeCreated fills in the settings of a created or validated topic.
-func (h *Handler) describeCreated(img *image.Image, out *kmsg.CreateTopicsResponseTopic, asked request.NewTopic, made request.CreatedTopic) {
+// fillCreatedTopicSettings fills in the settings of a created or validated topic.
+func (h *Handler) fillCreatedTopicSettings(img *image.Image, out *kmsg.CreateTopicsResponseTopic, asked request.NewTopic, made request.CreatedTopic) {
 	out.TopicID = made.ID
 	out.NumPartitions, out.ReplicationFactor = made.Partitions, made.Replication
 	layers := h.configLayers(img, nil)

@@ -71,7 +71,7 @@ func (h *Handler) deleteTopics(ctx context.Context, c call, req *kmsg.DeleteTopi
 	if len(asked) == 0 {
 		return resp
 	}
-	for i, err := range h.submitItems(ctx, request.DeleteTopics{Topics: asked}, len(asked)) {
+	for i, err := range h.submitItemsToController(ctx, request.DeleteTopics{Topics: asked}, len(asked)) {
 		out := &resp.Topics[at[i]]
 		o := outcomeOf(err)
 		quota.refundIfRefused(asked[i], o.code)
@@ -130,7 +130,7 @@ func (h *Handler) authorizeDelete(c call, img *image.Image, ref request.TopicRef
 		return outcome{}
 	}
 	name := ref.Name
-	t, code := topicFor(img, name == "", name, ref.ID)
+	t, code := lookUpTopic(img, name == "", name, ref.ID)
 	switch {
 	case code == codeUnknownTopicID: // refuse it here: without the topic's name, its ACLs cannot be checked
 		return errorOutcome(code, textUnknownTopicID)

@@ -25,7 +25,7 @@ func (h *Handler) offsetForLeaderEpoch(ctx context.Context, c call, req *kmsg.Of
 		asked := &req.Topics[i]
 		t := kmsg.NewOffsetForLeaderEpochResponseTopic()
 		t.Topic = asked.Topic
-		topic, code := topicFor(img, false, asked.Topic, [16]byte{})
+		topic, code := lookUpTopic(img, false, asked.Topic, [16]byte{})
 		if !h.allowedOnClusterOrTopic(c, access.ClusterAction, access.Describe, asked.Topic) {
 			code = codeTopicAuthorizationFailed
 		}
@@ -35,7 +35,7 @@ func (h *Handler) offsetForLeaderEpoch(ctx context.Context, c call, req *kmsg.Of
 			p.Partition, p.ErrorCode = a.Partition, code
 			p.LeaderEpoch, p.EndOffset = int32(cluster.NoLeaderEpoch), int64(cluster.NoOffset)
 			if code == codeNone && h.shouldForward(c, topic, a.Partition) {
-				addForwardedEpoch(&leaders, req.ReplicaID, topic, p, *a)
+				queueEpochLookupForLeader(&leaders, req.ReplicaID, topic, p, *a)
 			} else if code == codeNone {
 				var replica Partition
 				replica, p.ErrorCode = h.replica(topic, a.Partition)
@@ -58,7 +58,7 @@ func (h *Handler) offsetForLeaderEpoch(ctx context.Context, c call, req *kmsg.Of
 
 type forwardedEpochRequests = requestsByLeader[kmsg.OffsetForLeaderEpochRequest, kmsg.OffsetForLeaderEpochResponseTopicPartition]
 
-func addForwardedEpoch(leaders *forwardedEpochRequests, replicaID int32, t *image.Topic, result *kmsg.OffsetForLeaderEpochResponseTopicPartition, asked kmsg.OffsetForLeaderEpochRequestTopicPartition) {
+func queueEpochLookupForLeader(leaders *forwardedEpochRequests, replicaID int32, t *image.Topic, result *kmsg.OffsetForLeaderEpochResponseTopicPartition, asked kmsg.OffsetForLeaderEpochRequestTopicPartition) {
 	result.ErrorCode = codeNotLeaderOrFollower
 	to := leaders.add(t, asked.Partition, result)
 	to.ReplicaID = replicaID

@@ -15,7 +15,7 @@ import (
 // Versions: v2 adds the PRODUCER_FENCED error.
 func (h *Handler) addOffsetsToTxn(ctx context.Context, _ call, req *kmsg.AddOffsetsToTxnRequest) *kmsg.AddOffsetsToTxnResponse {
 	resp := kmsg.NewPtrAddOffsetsToTxnResponse()
-	t, ok := h.awaitInternalTopic(ctx, groupsTopic, groupsTopicFor)
+	t, ok := h.awaitInternalTopic(ctx, groupsTopic, offsetsTopicSpec)
 	if !ok {
 		resp.ErrorCode = codeCoordinatorNotAvailable
 		return resp

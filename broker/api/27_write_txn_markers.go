@@ -72,7 +72,7 @@ func (h *Handler) writeTxnMarkers(ctx context.Context, c call, req *kmsg.WriteTx
 }
 
 func (h *Handler) writeMarker(name string, index int32, m partition.Marker) (ack *partition.PendingAck, code int16) {
-	topic, code := topicFor(h.cfg.Cluster.Image(), false, name, [16]byte{})
+	topic, code := lookUpTopic(h.cfg.Cluster.Image(), false, name, [16]byte{})
 	switch {
 	case code != codeNone:
 		return nil, code
@@ -85,7 +85,7 @@ func (h *Handler) writeMarker(name string, index int32, m partition.Marker) (ack
 	}
 	out := h.requireTransactions()
 	if out.code == codeNone {
-		out = h.asLeader(topic, index, func(replica Partition) (err error) {
+		out = h.withLeaderReplica(topic, index, func(replica Partition) (err error) {
 			ack, err = replica.AppendMarker(m)
 			return err
 		})

@@ -33,7 +33,7 @@ func (h *Handler) txnOffsetCommit(ctx context.Context, c call, req *kmsg.TxnOffs
 			case !hasPartition(topic, p.Partition):
 				a.ErrorCode = codeUnknownTopicOrPartition
 			default:
-				commit.Partitions = append(commit.Partitions, commitPartition(topic, &kmsg.OffsetCommitRequestTopicPartition{
+				commit.Partitions = append(commit.Partitions, toCommitPartition(topic, &kmsg.OffsetCommitRequestTopicPartition{
 					Partition: p.Partition, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: p.Metadata,
 				}))
 				asked = append(asked, a)

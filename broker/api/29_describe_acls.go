@@ -21,7 +21,7 @@ func (h *Handler) describeACLs(ctx context.Context, _ call, req *kmsg.DescribeAC
 		return resp
 	}
 	var last access.ACL
-	for _, a := range h.latestAccess(ctx).Find(filter) {
+	for _, a := range h.latestAccessTables(ctx).Find(filter) {
 		if a.Resource != last.Resource || a.Pattern != last.Pattern || a.Name != last.Name {
 			resp.Resources = append(resp.Resources, kmsg.DescribeACLsResponseResource{
 				ResourceType: kmsg.ACLResourceType(a.Resource), ResourceName: a.Name, ResourcePatternType: kmsg.ACLResourcePatternType(a.Pattern),

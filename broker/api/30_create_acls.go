@@ -27,7 +27,7 @@ func (h *Handler) createACLs(ctx context.Context, _ call, req *kmsg.CreateACLsRe
 			change.Rows = append(change.Rows, a.Row())
 		}
 	}
-	_, stored := h.changeAccess(ctx, change)
+	_, stored := h.submitAccessChange(ctx, change)
 	resp := kmsg.NewPtrCreateACLsResponse()
 	for _, o := range checked {
 		o = cmp.Or(o, stored)

@@ -22,7 +22,7 @@ func (h *Handler) deleteACLs(ctx context.Context, _ call, req *kmsg.DeleteACLsRe
 			change.DeleteACLs = append(change.DeleteACLs, filter)
 		}
 	}
-	done, stored := h.changeAccess(ctx, change)
+	done, stored := h.submitAccessChange(ctx, change)
 	resp := kmsg.NewPtrDeleteACLsResponse()
 	for _, o := range checked {
 		o = cmp.Or(o, stored)

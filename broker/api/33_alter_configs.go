@@ -15,7 +15,7 @@ func (h *Handler) alterConfigs(ctx context.Context, c call, req *kmsg.AlterConfi
 	asked := make([]configChange, len(req.Resources))
 	for i := range req.Resources {
 		r := &req.Resources[i]
-		asked[i] = h.configReplacement(r)
+		asked[i] = h.parseConfigReplacement(r)
 		out := kmsg.NewAlterConfigsResponseResource()
 		out.ResourceType, out.ResourceName = r.ResourceType, r.ResourceName
 		resp.Resources = append(resp.Resources, out)
@@ -26,7 +26,7 @@ func (h *Handler) alterConfigs(ctx context.Context, c call, req *kmsg.AlterConfi
 	return resp
 }
 
-func (h *Handler) configReplacement(r *kmsg.AlterConfigsRequestResource) configChange {
+func (h *Handler) parseConfigReplacement(r *kmsg.AlterConfigsRequestResource) configChange {
 	c := h.configResource(r.ResourceType, r.ResourceName)
 	c.Replace = true
 	var null []string

@@ -49,7 +49,7 @@ func (h *Handler) createPartitions(ctx context.Context, c call, req *kmsg.Create
 	if len(asked) == 0 {
 		return resp
 	}
-	for i, err := range h.submitItems(ctx, request.CreatePartitions{Topics: asked, ValidateOnly: req.ValidateOnly}, len(asked)) {
+	for i, err := range h.submitItemsToController(ctx, request.CreatePartitions{Topics: asked, ValidateOnly: req.ValidateOnly}, len(asked)) {
 		o := outcomeOf(err)
 		quota.refundIfRefused(asked[i], o.code)
 		if o.code == codeUnknownTopicOrPartition {

@@ -17,7 +17,7 @@ import (
 // Versions: 1 adds the kind of election and an error code for the whole request.
 func (h *Handler) electLeaders(ctx context.Context, c call, req *kmsg.ElectLeadersRequest) *kmsg.ElectLeadersResponse {
 	if req.ElectionType == ActionElectionType && h.cfg.RunAction != nil {
-		return h.runAction(ctx, c, req)
+		return h.runAdminAction(ctx, c, req)
 	}
 	ctx, cancel := h.withTimeout(ctx, req.TimeoutMillis)
 	defer cancel()
@@ -62,7 +62,7 @@ func (h *Handler) elect(ctx context.Context, kind request.ElectionKind, topics [
 		err := request.Refuse(request.ErrInvalidRequest, "Election type %d is neither preferred (0) nor unclean (1).", kind)
 		return slices.Repeat([]error{err}, len(elections)), err
 	}
-	return h.submitItemsOrFail(ctx, request.ElectLeaders{Kind: kind, Partitions: elections}, len(elections))
+	return h.submitItemsWithRequestError(ctx, request.ElectLeaders{Kind: kind, Partitions: elections}, len(elections))
 }
 
 func everyPartition(img *image.Image) []kmsg.ElectLeadersRequestTopic {

@@ -16,7 +16,7 @@ func (h *Handler) incrementalAlterConfigs(ctx context.Context, c call, req *kmsg
 	asked := make([]configChange, len(req.Resources))
 	for i := range req.Resources {
 		r := &req.Resources[i]
-		asked[i] = h.configEdit(r)
+		asked[i] = h.parseIncrementalConfigChange(r)
 		out := kmsg.NewIncrementalAlterConfigsResponseResource()
 		out.ResourceType, out.ResourceName = r.ResourceType, r.ResourceName
 		resp.Resources = append(resp.Resources, out)
@@ -27,8 +27,8 @@ func (h *Handler) incrementalAlterConfigs(ctx context.Context, c call, req *kmsg
 	return resp
 }
 
-// configEdit converts a requested change and validates its form.
-func (h *Handler) configEdit(r *kmsg.IncrementalAlterConfigsRequestResource) configChange {
+// parseIncrementalConfigChange converts a requested change and validates its form.
+func (h *Handler) parseIncrementalConfigChange(r *kmsg.IncrementalAlterConfigsRequestResource) configChange {
 	c := h.configResource(r.ResourceType, r.ResourceName)
 	if r.ResourceType == kmsg.ConfigResourceTypeBrokerLogger {
 		c.bad = outcome{} // only IncrementalAlterConfigs accepts broker loggers

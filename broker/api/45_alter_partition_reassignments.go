@@ -28,7 +28,7 @@ func (h *Handler) alterReassignments(ctx context.Context, _ call, req *kmsg.Alte
 			})
 		}
 	}
-	errs, err := h.submitItemsOrFail(ctx, change, len(change.Partitions))
+	errs, err := h.submitItemsWithRequestError(ctx, change, len(change.Partitions))
 	whole := outcomeOf(err)
 	resp.ErrorCode, resp.ErrorMessage = whole.code, whole.text
 	for _, asked := range req.Topics {

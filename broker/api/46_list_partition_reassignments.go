@@ -22,18 +22,18 @@ func (h *Handler) listReassignments(ctx context.Context, _ call, req *kmsg.ListP
 	img := h.cfg.Cluster.Image()
 	if req.Topics == nil {
 		for t := range img.Topics() {
-			listMoves(resp, t, partitionNumbers(t))
+			appendReassignments(resp, t, partitionNumbers(t))
 		}
 	}
 	for _, asked := range req.Topics {
 		if t, ok := img.Topic(asked.Topic); ok {
-			listMoves(resp, t, asked.Partitions)
+			appendReassignments(resp, t, asked.Partitions)
 		}
 	}
 	return resp
 }
 
-func listMoves(resp *kmsg.ListPartitionReassignmentsResponse, t *image.Topic, partitions []int32) {
+func appendReassignments(resp *kmsg.ListPartitionReassignmentsResponse, t *image.Topic, partitions []int32) {
 	out := kmsg.ListPartitionReassignmentsResponseTopic{Topic: t.Name}
 	for _, number := range partitions {
 		if number < 0 || int(number) >= len(t.Partitions) {

@@ -10,10 +10,10 @@ import (
 	"strandline/metadata/access"
 )
 
-// entityTypes are the protocol's names for the components of a quota entity, in the order that entityParts returns them.
+// entityTypes are the protocol's names for the components of a quota entity, in the order that quotaEntityComponents returns them.
 var entityTypes = []string{"user", "client-id", "ip"}
 
-func entityParts(e *access.Entity) [3]*access.Name {
+func quotaEntityComponents(e *access.Entity) [3]*access.Name {
 	return [3]*access.Name{&e.User, &e.ClientID, &e.IP}
 }
 
@@ -43,7 +43,7 @@ func (h *Handler) describeClientQuotas(ctx context.Context, _ call, req *kmsg.De
 	}
 	resp.Entries = []kmsg.DescribeClientQuotasResponseEntry{} // the list is null only with an error
 	var last access.Entity
-	for q := range h.latestAccess(ctx).Quotas.All() {
+	for q := range h.latestAccessTables(ctx).Quotas.All() {
 		if !filter.matches(q.Entity) {
 			continue
 		}
@@ -57,7 +57,7 @@ func (h *Handler) describeClientQuotas(ctx context.Context, _ call, req *kmsg.De
 }
 
 func describeEntity(e access.Entity) (parts []kmsg.DescribeClientQuotasResponseEntryEntity) {
-	for i, n := range entityParts(&e) {
+	for i, n := range quotaEntityComponents(&e) {
 		switch n.Kind {
 		case access.Default:
 			parts = append(parts, kmsg.DescribeClientQuotasResponseEntryEntity{Type: entityTypes[i]})
@@ -78,7 +78,7 @@ type quotaFilter struct {
 
 func quotaFilterOf(req *kmsg.DescribeClientQuotasRequest) (quotaFilter, outcome) {
 	f := quotaFilter{strict: req.Strict}
-	parts := entityParts(&f.want)
+	parts := quotaEntityComponents(&f.want)
 	for _, c := range req.Components {
 		i := slices.Index(entityTypes, c.EntityType)
 		switch {
@@ -102,8 +102,8 @@ func quotaFilterOf(req *kmsg.DescribeClientQuotasRequest) (quotaFilter, outcome)
 }
 
 func (f quotaFilter) matches(e access.Entity) bool {
-	have := entityParts(&e)
-	for i, want := range entityParts(&f.want) {
+	have := quotaEntityComponents(&e)
+	for i, want := range quotaEntityComponents(&f.want) {
 		open := want.Kind == access.Absent && !f.strict || f.anyName[i] && have[i].Kind != access.Absent
 		if !open && *want != *have[i] {
 			return false

@@ -39,9 +39,9 @@ func (h *Handler) alterClientQuotas(ctx context.Context, _ call, req *kmsg.Alter
 			change.Rows = append(change.Rows, row)
 		}
 	}
-	stored := outcomeOf(h.checkAccessLevel())
+	stored := outcomeOf(h.requireAccessFormatLevel())
 	if !req.ValidateOnly {
-		_, stored = h.changeAccess(ctx, change)
+		_, stored = h.submitAccessChange(ctx, change)
 	}
 	resp := kmsg.NewPtrAlterClientQuotasResponse()
 	for i, e := range req.Entries {
@@ -56,7 +56,7 @@ func (h *Handler) alterClientQuotas(ctx context.Context, _ call, req *kmsg.Alter
 }
 
 func quotaEntity(asked []kmsg.AlterClientQuotasRequestEntryEntity) (e access.Entity, _ outcome) {
-	parts := entityParts(&e)
+	parts := quotaEntityComponents(&e)
 	for _, part := range asked {
 		i := slices.Index(entityTypes, part.Type)
 		switch {

@@ -13,7 +13,7 @@ import (
 // describeCredentials lists the mechanisms and iterations of some users, or of all if the
 // request names none. The response is sorted by user.
 func (h *Handler) describeCredentials(ctx context.Context, _ call, req *kmsg.DescribeUserSCRAMCredentialsRequest) *kmsg.DescribeUserSCRAMCredentialsResponse {
-	tables := h.latestAccess(ctx)
+	tables := h.latestAccessTables(ctx)
 	asked := map[string]int{}
 	for _, u := range req.Users {
 		asked[u.Name]++

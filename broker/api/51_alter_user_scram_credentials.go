@@ -26,7 +26,7 @@ func (h *Handler) alterCredentials(ctx context.Context, _ call, req *kmsg.AlterU
 			change.Rows = append(change.Rows, c.row)
 		}
 	}
-	done, stored := h.changeAccess(ctx, change)
+	done, stored := h.submitAccessChange(ctx, change)
 	resp := kmsg.NewPtrAlterUserSCRAMCredentialsResponse()
 	for _, c := range changes {
 		o := cmp.Or(c.outcome, stored)

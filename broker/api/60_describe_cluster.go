@@ -33,7 +33,7 @@ func (h *Handler) describeCluster(ctx context.Context, c call, req *kmsg.Describ
 		resp.ErrorMessage = kmsg.StringPtr(fmt.Sprintf("Unsupported endpoint type %d", req.EndpointType))
 		return resp
 	}
-	resp.ClusterID, resp.ControllerID = img.ClusterID(), h.controllerFor(img, c.Listener)
+	resp.ClusterID, resp.ControllerID = img.ClusterID(), h.advertisedControllerID(img, c.Listener)
 	if req.IncludeClusterAuthorizedOperations {
 		resp.ClusterAuthorizedOperations = h.authorizedClusterOperations(c)
 	}

@@ -29,7 +29,7 @@ func (h *Handler) describeTopicPartitions(_ context.Context, c call, req *kmsg.D
 	// If the request lists topics, the cursor must point to one of them.
 	if _, named := slices.BinarySearch(names, from); first < 0 || req.Cursor != nil && len(names) > 0 && !named {
 		for _, name := range names {
-			resp.Topics = append(resp.Topics, missingPartitions(name, codeInvalidRequest))
+			resp.Topics = append(resp.Topics, topicPartitionsError(name, codeInvalidRequest))
 		}
 		return resp
 	}
@@ -63,7 +63,7 @@ func (h *Handler) describeTopicPartitions(_ context.Context, c call, req *kmsg.D
 			continue
 		}
 		if t, code := h.permittedTopic(c, access.Describe, img, false, name, [16]byte{}); code == codeTopicAuthorizationFailed {
-			resp.Topics = append(resp.Topics, missingPartitions(name, code))
+			resp.Topics = append(resp.Topics, topicPartitionsError(name, code))
 		} else if more {
 			more = page(name, t)
 		}
@@ -83,10 +83,10 @@ func addPartitionsUpToLimit(img *image.Image, resp *kmsg.DescribeTopicPartitions
 		if topicNameProblem(name) != "" {
 			code = codeInvalidTopic
 		}
-		resp.Topics = append(resp.Topics, missingPartitions(name, code))
+		resp.Topics = append(resp.Topics, topicPartitionsError(name, code))
 		return true
 	}
-	out := missingPartitions(name, codeNone)
+	out := topicPartitionsError(name, codeNone)
 	out.TopicID, out.IsInternal = t.ID, t.Internal
 	for i := start; int(i) < len(t.Partitions); i++ {
 		if *left == 0 {
@@ -111,7 +111,7 @@ func describePartition(img *image.Image, p *image.Partition, index int32) kmsg.D
 	return q
 }
 
-func missingPartitions(name string, code int16) kmsg.DescribeTopicPartitionsResponseTopic {
+func topicPartitionsError(name string, code int16) kmsg.DescribeTopicPartitionsResponseTopic {
 	t := kmsg.NewDescribeTopicPartitionsResponseTopic()
 	t.Topic, t.ErrorCode, t.AuthorizedOperations = &name, code, operationsNotRequested
 	return t

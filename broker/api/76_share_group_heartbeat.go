@@ -34,7 +34,7 @@ func (h *Handler) shareGroupHeartbeat(ctx context.Context, c call, req *kmsg.Sha
 		MemberID: req.MemberID, MemberEpoch: req.MemberEpoch, Client: c.client(), RackID: req.RackID, SubscribedTopics: req.SubscribedTopicNames,
 	}
 	if resp.ErrorCode == codeNone && req.MemberEpoch == group.JoinEpoch && beat.Check() == nil {
-		resp.ErrorCode, resp.ErrorMessage = h.ensureGroupKindsLevel()
+		resp.ErrorCode, resp.ErrorMessage = h.ensureShareAndStreamsFormatLevel()
 	}
 	if resp.ErrorCode != codeNone {
 		return resp

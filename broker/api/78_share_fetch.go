@@ -34,7 +34,7 @@ func (h *Handler) shareFetch(ctx context.Context, c call, _ *wire.Out) (Deferred
 	defer c.Quota.ChargeWork()
 	f := &shareFetchState{meter: h.trafficCounter(c, c.from.Zone)}
 	f.fetch.Deadline = time.Now().Add(time.Duration(max(req.MaxWaitMillis, 0)) * time.Millisecond)
-	if !f.begin(h, c, req.GroupID, req.MemberID) {
+	if !f.initAndValidate(h, c, req.GroupID, req.MemberID) {
 		return f, nil
 	}
 	if f.outcome = f.openSession(ctx, &req); f.outcome.code != codeNone {
@@ -43,7 +43,7 @@ func (h *Handler) shareFetch(ctx context.Context, c call, _ *wire.Out) (Deferred
 	var added, forgotten []cluster.TopicPartition
 	for _, t := range req.Topics {
 		for _, asked := range t.Partitions {
-			p := f.part(cluster.TopicPartition{Topic: t.TopicID, Partition: asked.Partition})
+			p := f.partitionEntry(cluster.TopicPartition{Topic: t.TopicID, Partition: asked.Partition})
 			for _, b := range asked.AcknowledgementBatches {
 				p.addAcks(b.FirstOffset, b.LastOffset, b.AcknowledgeTypes, req.IsRenewAck)
 			}
@@ -98,8 +98,8 @@ func (f *shareFetchState) planFetch(req *kmsg.ShareFetchRequest, order []cluster
 	}
 	f.fetch.MinBytes, f.fetch.Draining, f.fetch.Attempt = min(int(req.MinBytes), maxBytes), f.call.Draining, f.recheckAndAcquire
 	for _, tp := range order {
-		p := f.part(tp)
-		if p.code = p.refusal; p.code == codeNone && f.h.noLongerAdvertised(&f.call, f.img, p.topic, tp.Partition) {
+		p := f.partitionEntry(tp)
+		if p.code = p.refusal; p.code == codeNone && f.h.stoppedBeingAdvertisedLeader(&f.call, f.img, p.topic, tp.Partition) {
 			p.code = codeNotLeaderOrFollower
 		}
 		if p.code == codeNone {
@@ -124,7 +124,7 @@ func (f *shareFetchState) recheckAndAcquire(acquire func()) {
 			p.Err = ErrDenied
 		case revocable && !f.h.rights(f.call).May(access.Read, access.Topic, p.topic.Name):
 			p.Err, p.code = ErrDenied, codeTopicAuthorizationFailed
-		case f.h.leaderMayBeStale(state) || f.h.compactionFloorMayBeStale(img, p.topic, state):
+		case f.h.leaderMayBeStale(state) || f.h.mayHaveMissedTombstoneRemoval(img, p.topic, state):
 			p.Err = partition.ErrNotLeader
 		}
 	}

@@ -47,8 +47,8 @@ type sharePartition struct {
 	acked outcome
 }
 
-// begin initializes s and validates the group and member ids. It reports whether the request may proceed.
-func (s *shareRequest) begin(h *Handler, c call, groupID, member *string) bool {
+// initAndValidate initializes s and validates the group and member ids. It reports whether the request may proceed.
+func (s *shareRequest) initAndValidate(h *Handler, c call, groupID, member *string) bool {
 	*s = shareRequest{h: h, call: c, img: h.cfg.Cluster.Image(), byName: map[cluster.TopicPartition]*sharePartition{}}
 	s.call.detachFromFrame()
 	switch {
@@ -66,8 +66,8 @@ func (s *shareRequest) begin(h *Handler, c call, groupID, member *string) bool {
 	return s.outcome.code == codeNone
 }
 
-// part returns the request's entry for a partition. Only the connection's reader may call it.
-func (s *shareRequest) part(tp cluster.TopicPartition) *sharePartition {
+// partitionEntry returns the request's entry for a partition. Only the connection's reader may call it.
+func (s *shareRequest) partitionEntry(tp cluster.TopicPartition) *sharePartition {
 	p := s.byName[tp]
 	if p != nil {
 		return p
@@ -79,7 +79,7 @@ func (s *shareRequest) part(tp cluster.TopicPartition) *sharePartition {
 		p.refusal = code
 	case tp.Partition < 0 || int(tp.Partition) >= len(topic.Partitions):
 		p.refusal = codeUnknownTopicOrPartition
-	case topic.Partitions[tp.Partition].Leader != cluster.BrokerID(s.h.cfg.Broker.NodeID) && !s.h.answersForLeader(topic, tp.Partition):
+	case topic.Partitions[tp.Partition].Leader != cluster.BrokerID(s.h.cfg.Broker.NodeID) && !s.h.isInSyncBucketFollower(topic, tp.Partition):
 		p.refusal = codeNotLeaderOrFollower
 	default:
 		p.topic = topic
@@ -172,7 +172,7 @@ func (h *Handler) shareAcknowledge(_ context.Context, c call, _ *wire.Out) (Defe
 	}
 	defer c.Quota.ChargeWork()
 	a := new(shareAcknowledgeState)
-	if !a.begin(h, c, req.GroupID, req.MemberID) {
+	if !a.initAndValidate(h, c, req.GroupID, req.MemberID) {
 		return a, nil
 	}
 	var err error
@@ -182,7 +182,7 @@ func (h *Handler) shareAcknowledge(_ context.Context, c call, _ *wire.Out) (Defe
 	}
 	for _, t := range req.Topics {
 		for _, asked := range t.Partitions {
-			p := a.part(cluster.TopicPartition{Topic: t.TopicID, Partition: asked.Partition})
+			p := a.partitionEntry(cluster.TopicPartition{Topic: t.TopicID, Partition: asked.Partition})
 			for _, b := range asked.AcknowledgementBatches {
 				p.addAcks(b.FirstOffset, b.LastOffset, b.AcknowledgeTypes, req.IsRenewAck)
 			}

@@ -33,7 +33,7 @@ func (h *Handler) streamsGroupHeartbeat(ctx context.Context, c call, req *kmsg.S
 		return resp
 	}
 	if beat.Topology != nil {
-		if resp.ErrorCode, resp.ErrorMessage = h.ensureGroupKindsLevel(); resp.ErrorCode != codeNone {
+		if resp.ErrorCode, resp.ErrorMessage = h.ensureShareAndStreamsFormatLevel(); resp.ErrorCode != codeNone {
 			return resp
 		}
 	}

@@ -48,10 +48,10 @@ func (h *Handler) describeShareGroupOffsets(ctx context.Context, c call, req *km
 			queues[cluster.TopicPartition{Topic: q.Topic, Partition: q.Partition}] = q.Queue
 		}
 		if asked.Topics == nil {
-			asked.Topics = h.describableQueues(c, img, stored)
+			asked.Topics = h.authorizedSharePartitions(c, img, stored)
 		}
 		for _, t := range asked.Topics {
-			topic, out := h.shareOffsetsOf(c, img, t)
+			topic, out := h.newShareOffsetsTopic(c, img, t)
 			g.Topics = append(g.Topics, out)
 			for j := range out.Partitions {
 				p := &out.Partitions[j]
@@ -76,8 +76,8 @@ func (h *Handler) describeShareGroupOffsets(ctx context.Context, c call, req *km
 	return resp
 }
 
-// describableQueues lists a share group's partitions by topic, omitting topics that the client may not describe.
-func (h *Handler) describableQueues(c call, img *image.Image, queues []group.StoredQueue) (topics []kmsg.DescribeShareGroupOffsetsRequestGroupTopic) {
+// authorizedSharePartitions lists a share group's partitions by topic, omitting topics that the client may not describe.
+func (h *Handler) authorizedSharePartitions(c call, img *image.Image, queues []group.StoredQueue) (topics []kmsg.DescribeShareGroupOffsetsRequestGroupTopic) {
 	for _, q := range queues {
 		t, ok := img.TopicByID(q.Topic)
 		if !ok || !h.rights(c).MayList(access.Describe, access.Topic, t.Name) {
@@ -92,8 +92,8 @@ func (h *Handler) describableQueues(c call, img *image.Image, queues []group.Sto
 	return topics
 }
 
-// shareOffsetsOf builds a topic's response entry with no offsets filled in yet. An unknown topic is no error.
-func (h *Handler) shareOffsetsOf(c call, img *image.Image, asked kmsg.DescribeShareGroupOffsetsRequestGroupTopic) (*image.Topic, shareOffsetsTopic) {
+// newShareOffsetsTopic builds a topic's response entry with no offsets filled in yet. An unknown topic is no error.
+func (h *Handler) newShareOffsetsTopic(c call, img *image.Image, asked kmsg.DescribeShareGroupOffsetsRequestGroupTopic) (*image.Topic, shareOffsetsTopic) {
 	out := shareOffsetsTopic{Topic: asked.Topic}
 	topic, code := h.permittedTopic(c, access.Describe, img, false, asked.Topic, [16]byte{})
 	if code == codeNone {
@@ -148,7 +148,7 @@ func (e *offsetLookup) lookUp(ctx context.Context, t *image.Topic, n int32) *kms
 	if result := e.results[tp]; result != nil {
 		return result
 	}
-	result := new(noOffset(n, codeLeaderNotAvailable))
+	result := new(emptyListOffsetsResult(n, codeLeaderNotAvailable))
 	e.results[tp] = result
 	item := kmsg.ListOffsetsRequestTopicPartition{Partition: n, CurrentLeaderEpoch: int32(cluster.NoLeaderEpoch), Timestamp: e.timestamp}
 	switch leader := t.Partitions[n].Leader; {

@@ -21,7 +21,7 @@ func (h *Handler) alterShareGroupOffsets(ctx context.Context, c call, req *kmsg.
 	case req.GroupID == "":
 		resp.ErrorCode, resp.ErrorMessage = codeInvalidGroupID, defaultErrorMessage(codeInvalidGroupID)
 	default:
-		resp.ErrorCode, resp.ErrorMessage = h.ensureGroupKindsLevel()
+		resp.ErrorCode, resp.ErrorMessage = h.ensureShareAndStreamsFormatLevel()
 	}
 	if resp.ErrorCode != codeNone {
 		return resp
@@ -64,7 +64,7 @@ func (h *Handler) alterShareGroupOffsets(ctx context.Context, c call, req *kmsg.
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
-	if err := h.changeQueues(ctx, req.GroupID, func() error { return h.cfg.ShareGroups.ResetQueues(ctx, req.GroupID, queues) }); err != nil {
+	if err := h.changeShareOffsets(ctx, req.GroupID, func() error { return h.cfg.ShareGroups.ResetQueues(ctx, req.GroupID, queues) }); err != nil {
 		resp.ErrorCode, resp.ErrorMessage, resp.Topics = h.groupErrorCode(req.Key(), req.GroupID, err), new(messageOf(err)), nil
 	}
 	return resp

@@ -27,7 +27,7 @@ func (h *Handler) deleteShareGroupOffsets(ctx context.Context, c call, req *kmsg
 		resp.Topics = append(resp.Topics, out)
 	}
 	var had map[cluster.TopicID]bool
-	err := h.changeQueues(ctx, req.GroupID, func() (err error) {
+	err := h.changeShareOffsets(ctx, req.GroupID, func() (err error) {
 		had, err = h.cfg.ShareGroups.DeleteQueues(ctx, req.GroupID, topics)
 		return err
 	})

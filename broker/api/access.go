@@ -19,30 +19,30 @@ const (
 	accessNameMax = math.MaxInt16
 )
 
-// latestAccess returns the ACLs, users and quotas, including the changes made through
+// latestAccessTables returns the ACLs, users and quotas, including the changes made through
 // other brokers. Without a controller, it returns this broker's copy.
-func (h *Handler) latestAccess(ctx context.Context) access.Tables {
+func (h *Handler) latestAccessTables(ctx context.Context) access.Tables {
 	ctx, cancel := context.WithTimeout(ctx, accessCatchUpTimeout)
 	defer cancel()
 	_ = h.cfg.CatchUp(ctx)
 	return h.cfg.Cluster.Image().Access()
 }
 
-// checkAccessLevel refuses changes to ACLs, users and quotas until every node supports the metadata format that stores them. An
+// requireAccessFormatLevel refuses changes to ACLs, users and quotas until every node supports the metadata format that stores them. An
 // older controller would only report an unknown request, which is less helpful.
-func (h *Handler) checkAccessLevel() error {
+func (h *Handler) requireAccessFormatLevel() error {
 	if why := h.cfg.Cluster.Image().AccessUnsupportedReason(); why != "" {
 		return request.Refuse(request.ErrUnsupportedFeatureLevel, "%s", why)
 	}
 	return nil
 }
 
-// changeAccess submits a change of ACLs, users or quotas, and waits until this broker's image shows it.
-func (h *Handler) changeAccess(ctx context.Context, change request.ChangeAccess) (done request.AccessChanged, _ outcome) {
+// submitAccessChange submits a change of ACLs, users or quotas, and waits until this broker's image shows it.
+func (h *Handler) submitAccessChange(ctx context.Context, change request.ChangeAccess) (done request.AccessChanged, _ outcome) {
 	if len(change.Rows)+len(change.DeleteACLs) == 0 {
 		return done, outcome{}
 	}
-	if err := h.checkAccessLevel(); err != nil {
+	if err := h.requireAccessFormatLevel(); err != nil {
 		return done, outcomeOf(err)
 	}
 	ctx, cancel := h.withTimeout(ctx, 0)

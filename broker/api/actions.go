@@ -10,7 +10,7 @@ import (
 // ExtensionTag holds the action's path in the request, and its outcome in the response.
 const ActionElectionType int8 = 0x41
 
-func (h *Handler) runAction(ctx context.Context, c call, req *kmsg.ElectLeadersRequest) *kmsg.ElectLeadersResponse {
+func (h *Handler) runAdminAction(ctx context.Context, c call, req *kmsg.ElectLeadersRequest) *kmsg.ElectLeadersResponse {
 	resp := kmsg.NewPtrElectLeadersResponse()
 	resp.UnknownTags.Set(ExtensionTag, h.cfg.RunAction(ctx, h.rights(c), string(ExtensionTagOf(&req.UnknownTags))))
 	return resp
@@ -19,5 +19,5 @@ func (h *Handler) runAction(ctx context.Context, c call, req *kmsg.ElectLeadersR
 // CreateGroupsTopic creates the topic of consumer groups unless it exists, and waits a
 // short time for it.
 func (h *Handler) CreateGroupsTopic(ctx context.Context) {
-	h.awaitInternalTopic(ctx, groupsTopic, groupsTopicFor)
+	h.awaitInternalTopic(ctx, groupsTopic, offsetsTopicSpec)
 }

@@ -34,7 +34,7 @@ func (h *Handler) auditChange(c call, req kmsg.Request, resp kmsg.Response) {
 	auditTopicChanges(req, resp, log)
 	auditClusterChanges(req, resp, log)
 	auditPartitionChanges(req, resp, log)
-	auditQueueChanges(req, resp, log)
+	auditShareOffsetChanges(req, resp, log)
 	auditAccessChanges(req, resp, log)
 }
 
@@ -117,7 +117,7 @@ func auditClusterChanges(req kmsg.Request, resp kmsg.Response, log auditFunc) {
 	}
 }
 
-func auditQueueChanges(req kmsg.Request, resp kmsg.Response, log auditFunc) {
+func auditShareOffsetChanges(req kmsg.Request, resp kmsg.Response, log auditFunc) {
 	switch resp := resp.(type) {
 	case *kmsg.AlterShareGroupOffsetsResponse:
 		req := req.(*kmsg.AlterShareGroupOffsetsRequest)

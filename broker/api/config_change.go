@@ -84,7 +84,7 @@ func (h *Handler) changeConfigs(ctx context.Context, from call, changes []config
 			c.bad = h.authorizeConfig(from, access.AlterConfigs, c.resource.kind, c.resource.name)
 		}
 		if c.bad.code == codeNone {
-			c.bad = h.checkCordons(c.AlterConfig)
+			c.bad = h.validateCordonedLogDirs(c.AlterConfig)
 		}
 		if c.bad.code == codeNone && c.resource.kind == kmsg.ConfigResourceTypeBrokerLogger {
 			out[i] = h.changeLoggers(c.AlterConfig, validateOnly)
@@ -104,7 +104,7 @@ func (h *Handler) changeConfigs(ctx context.Context, from call, changes []config
 	}
 	ctx, cancel := h.withTimeout(ctx, 0)
 	defer cancel()
-	for i, err := range h.submitItems(ctx, request.AlterConfigs{Resources: asked, ValidateOnly: validateOnly}, len(asked)) {
+	for i, err := range h.submitItemsToController(ctx, request.AlterConfigs{Resources: asked, ValidateOnly: validateOnly}, len(asked)) {
 		o := outcomeOf(err)
 		if o.code == codeUnknownTopicOrPartition {
 			o = errorOutcome(o.code, "The topic '"+asked[i].Name+"' does not exist.")
@@ -115,7 +115,7 @@ func (h *Handler) changeConfigs(ctx context.Context, from call, changes []config
 			}
 		}
 		if o.code == codeNone && !validateOnly {
-			h.reportCordons(ctx, asked[i])
+			h.reportCordonedLogDirs(ctx, asked[i])
 		}
 		out[at[i]] = o
 	}

@@ -8,9 +8,9 @@ import (
 	"strandline/metadata/request"
 )
 
-// checkCordons validates the paths in a change of cordoned.log.dirs. The controller cannot, because it does not know a broker's
+// validateCordonedLogDirs validates the paths in a change of cordoned.log.dirs. The controller cannot, because it does not know a broker's
 // directory paths.
-func (h *Handler) checkCordons(c request.AlterConfig) outcome {
+func (h *Handler) validateCordonedLogDirs(c request.AlterConfig) outcome {
 	for _, op := range c.Ops {
 		adds := op.Op == request.ConfigSet || op.Op == request.ConfigAppend
 		if c.Kind == request.BrokerResource && c.Name != "" && op.Key == config.CordonKey && adds {
@@ -22,8 +22,8 @@ func (h *Handler) checkCordons(c request.AlterConfig) outcome {
 	return outcome{}
 }
 
-// reportCordons delays the response to a change of cordoned log directories until the controller acts on it.
-func (h *Handler) reportCordons(ctx context.Context, c request.AlterConfig) {
+// reportCordonedLogDirs delays the response to a change of cordoned log directories until the controller acts on it.
+func (h *Handler) reportCordonedLogDirs(ctx context.Context, c request.AlterConfig) {
 	named := slices.ContainsFunc(c.Ops, func(op request.ConfigOp) bool { return op.Key == config.CordonKey })
 	if h.cfg.ReportCordons != nil && c.Kind == request.BrokerResource && (named || c.Replace) {
 		h.cfg.ReportCordons(ctx)

@@ -63,10 +63,10 @@ func serveForwarded[T any, Q requestPointer[T], R kmsg.Response](ctx context.Con
 	return resp.AppendTo(nil), nil
 }
 
-// answersForLeader reports whether this broker answers for the leader of a partition: it is an
+// isInSyncBucketFollower reports whether this broker answers for the leader of a partition: it is an
 // in-sync follower of a bucket topic. The client's zone does not matter, because the broker
 // that answered its Metadata request may have seen another address.
-func (h *Handler) answersForLeader(t *image.Topic, partition int32) bool {
+func (h *Handler) isInSyncBucketFollower(t *image.Topic, partition int32) bool {
 	if h.cfg.AskLeader == nil || partition < 0 || int(partition) >= len(t.Partitions) {
 		return false
 	}
@@ -76,7 +76,7 @@ func (h *Handler) answersForLeader(t *image.Topic, partition int32) bool {
 
 // shouldForward reports whether a request's item for a partition goes to the leader.
 func (h *Handler) shouldForward(c call, t *image.Topic, partition int32) bool {
-	return !c.forwarded && h.answersForLeader(t, partition)
+	return !c.forwarded && h.isInSyncBucketFollower(t, partition)
 }
 
 // requestsByLeader collects the items of one request that go to leaders. Q is the request, and P is

@@ -201,10 +201,10 @@ func respond(out *wire.Out, q *wire.Request, resp kmsg.Response) {
 // withTimeout bounds a request by the time that its client gives it, else by
 // request.timeout.ms.
 func (h *Handler) withTimeout(ctx context.Context, ms int32) (context.Context, context.CancelFunc) {
-	return timeoutOr(ctx, ms, h.cfg.Broker.RequestTimeout)
+	return withTimeoutOrDefault(ctx, ms, h.cfg.Broker.RequestTimeout)
 }
 
-func timeoutOr(ctx context.Context, ms int32, otherwise time.Duration) (context.Context, context.CancelFunc) {
+func withTimeoutOrDefault(ctx context.Context, ms int32, otherwise time.Duration) (context.Context, context.CancelFunc) {
 	const longest = 10 * time.Minute
 	d := time.Duration(ms) * time.Millisecond
 	if d <= 0 || d > longest {
@@ -231,15 +231,15 @@ func submitToController[R any](ctx context.Context, h *Handler, req request.Requ
 	return r, nil
 }
 
-// submitItems sends the controller a request with n items and returns an error for each. If
+// submitItemsToController sends the controller a request with n items and returns an error for each. If
 // the whole request fails, all get that error.
-func (h *Handler) submitItems(ctx context.Context, req request.Request, n int) []error {
-	errs, _ := h.submitItemsOrFail(ctx, req, n)
+func (h *Handler) submitItemsToController(ctx context.Context, req request.Request, n int) []error {
+	errs, _ := h.submitItemsWithRequestError(ctx, req, n)
 	return errs
 }
 
-// submitItemsOrFail is submitItems that also returns the error of the whole request.
-func (h *Handler) submitItemsOrFail(ctx context.Context, req request.Request, n int) ([]error, error) {
+// submitItemsWithRequestError is submitItemsToController that also returns the error of the whole request.
+func (h *Handler) submitItemsWithRequestError(ctx context.Context, req request.Request, n int) ([]error, error) {
 	res, err := submitToController[request.Outcomes](ctx, h, req)
 	if err == nil && len(res.Errs) != n {
 		err = fmt.Errorf("controller answered %d outcomes for %d", len(res.Errs), n)
@@ -265,8 +265,8 @@ func (h *Handler) replica(t *image.Topic, partition int32) (Partition, int16) {
 	return nil, codeNotLeaderOrFollower
 }
 
-// topicFor finds a topic by id where the request has one, else by name.
-func topicFor(img *image.Image, byID bool, name string, id [16]byte) (*image.Topic, int16) {
+// lookUpTopic finds a topic by id where the request has one, else by name.
+func lookUpTopic(img *image.Image, byID bool, name string, id [16]byte) (*image.Topic, int16) {
 	if byID {
 		if t, ok := img.TopicByID(cluster.TopicID(id)); ok {
 			return t, codeNone

@@ -21,18 +21,18 @@ const segmentBytesMin = 1 << 20
 // creationWait bounds how long a request waits for a new internal topic.
 const creationWait = 3 * time.Second
 
-// groupsTopicFor describes the offsets topic to create.
-func groupsTopicFor(img *image.Image, b config.Broker) request.NewTopic {
+// offsetsTopicSpec describes the offsets topic to create.
+func offsetsTopicSpec(img *image.Image, b config.Broker) request.NewTopic {
 	t := internalTopic(groupsTopic, b.OffsetsTopic.Partitions, b.OffsetsTopic.SegmentBytes)
-	t.Replication = internalReplication(img, b, b.OffsetsTopic.Replication, b.OffsetsTopic.ReplicationSet)
+	t.Replication = internalTopicReplicationFactor(img, b, b.OffsetsTopic.Replication, b.OffsetsTopic.ReplicationSet)
 	t.Configs["compression.type"] = "producer"
 	return t
 }
 
-// transactionsTopicFor describes the topic of transactional ids to create.
-func transactionsTopicFor(img *image.Image, b config.Broker) request.NewTopic {
+// transactionsTopicSpec describes the topic of transactional ids to create.
+func transactionsTopicSpec(img *image.Image, b config.Broker) request.NewTopic {
 	t := internalTopic(txn.Topic, b.Transactions.Partitions, b.Transactions.SegmentBytes)
-	t.Replication = internalReplication(img, b, b.Transactions.Replication, b.Transactions.ReplicationSet)
+	t.Replication = internalTopicReplicationFactor(img, b, b.Transactions.Replication, b.Transactions.ReplicationSet)
 	t.Configs["compression.type"], t.Configs["unclean.leader.election.enable"] = "uncompressed", "false"
 	if b.Transactions.MinISR > 0 {
 		t.Configs["min.insync.replicas"] = strconv.Itoa(int(b.Transactions.MinISR))
@@ -43,7 +43,7 @@ func transactionsTopicFor(img *image.Image, b config.Broker) request.NewTopic {
 // SchemasTopicFor describes the topic of the schema registry. It is replicated like the offsets topic.
 func SchemasTopicFor(img *image.Image, b config.Broker, tiered bool) request.NewTopic {
 	return request.NewTopic{
-		Name: cluster.SchemasTopic, Partitions: 1, Replication: groupsTopicFor(img, b).Replication, Internal: true, Configs: config.SchemasTopicConfigs(tiered),
+		Name: cluster.SchemasTopic, Partitions: 1, Replication: offsetsTopicSpec(img, b).Replication, Internal: true, Configs: config.SchemasTopicConfigs(tiered),
 	}
 }
 
@@ -58,9 +58,9 @@ func internalTopic(name string, partitions, segmentBytes int32) request.NewTopic
 	}}
 }
 
-// internalReplication caps a default replication factor at the size of the cluster,
+// internalTopicReplicationFactor caps a default replication factor at the size of the cluster,
 // including voters that have yet to start, without drained and cordoned brokers.
-func internalReplication(img *image.Image, b config.Broker, factor int16, set bool) int16 {
+func internalTopicReplicationFactor(img *image.Image, b config.Broker, factor int16, set bool) int16 {
 	if set {
 		return factor
 	}

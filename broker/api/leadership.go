@@ -41,10 +41,10 @@ func (h *Handler) leaderMayBeStale(p *image.Partition) bool {
 	return h.cfg.Leadership != nil && h.cfg.Leadership.LeaderMayBeStale(p)
 }
 
-// compactionFloorMayBeStale reports whether this broker may still serve old values whose tombstones another replica has already
+// mayHaveMissedTombstoneRemoval reports whether this broker may still serve old values whose tombstones another replica has already
 // compacted out of remote storage. Probing the other replicas cannot rule that out, because a firewall that rejects connections
 // makes them look dead. Tombstones are kept for an extra deletion delay, so metadata that lags by less than that is safe.
-func (h *Handler) compactionFloorMayBeStale(img *image.Image, t *image.Topic, p *image.Partition) bool {
+func (h *Handler) mayHaveMissedTombstoneRemoval(img *image.Image, t *image.Topic, p *image.Partition) bool {
 	if h.cfg.Leadership == nil || len(p.Replicas) == 1 || h.cfg.Leadership.SinceLeaseExpiry() <= h.cfg.Broker.TierDeleteDelay {
 		return false
 	}
@@ -64,31 +64,31 @@ func (h *Handler) appendWouldHang(t *image.Topic, partition int32) bool {
 	return h.cfg.Leadership != nil && h.cfg.Leadership.Blocked(cluster.TopicPartition{Topic: t.ID, Partition: partition})
 }
 
-// leaderForConn is like leaderFor, but a broker whose leadership lease has expired does not report itself as leader. It then
+// leaderForConn is like leaderOnListener, but a broker whose leadership lease has expired does not report itself as leader. It then
 // closes c after the response, because the client would otherwise retry on the same connection.
 func (h *Handler) leaderForConn(c *Conn, img *image.Image, p *image.Partition, named cluster.BrokerID) (int32, int16) {
 	if named == cluster.BrokerID(h.cfg.Broker.NodeID) && h.leaderMayBeStale(p) {
 		c.CloseAfterResponse = true
 		return int32(cluster.NoBroker), codeLeaderNotAvailable
 	}
-	return leaderFor(img, named, c.Listener)
+	return leaderOnListener(img, named, c.Listener)
 }
 
-// mayHaveLostGroup reports whether another broker may coordinate a group.
-func (h *Handler) mayHaveLostGroup(img *image.Image, group string) bool {
+// mayHaveLostGroupCoordination reports whether another broker may coordinate a group.
+func (h *Handler) mayHaveLostGroupCoordination(img *image.Image, group string) bool {
 	t, ok := img.Topic(groupsTopic)
 	return ok && len(t.Partitions) > 0 && h.mayHaveLostLeadership(t, cluster.CoordinatorPartition(group, int32(len(t.Partitions))))
 }
 
-// appendAsLeader is appendOne that waits briefly if this broker has just been elected.
+// appendAsLeader is appendToPartition that waits briefly if this broker has just been elected.
 // That spares the client an error and its back-off.
 func (h *Handler) appendAsLeader(p *produceState, topic *image.Topic, records []byte, at partitionAck) (ack PendingAck, full error) {
-	result := p.result(at)
-	ack, full = h.appendOne(p, topic, records, at)
+	result := p.partitionResult(at)
+	ack, full = h.appendToPartition(p, topic, records, at)
 	if result.ErrorCode == codeNotLeaderOrFollower && h.cfg.Leadership != nil &&
 		h.cfg.Leadership.AwaitRole(cluster.TopicPartition{Topic: topic.ID, Partition: result.Partition}) {
 		result.ErrorCode = codeNone
-		ack, full = h.appendOne(p, topic, records, at)
+		ack, full = h.appendToPartition(p, topic, records, at)
 	}
 	// With acks=1, recheck leadership: the process may have been paused during the append. With acks=all, replication detects a
 	// lost leadership.

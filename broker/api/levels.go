@@ -28,10 +28,10 @@ func (h *Handler) groupKindEnabled(feature string) bool {
 	return h.cfg.Cluster.Image().FeatureLevel(feature) > 0
 }
 
-// ensureGroupKindsLevel raises the cluster's data format version to the one that share and Streams groups need, if it is lower.
+// ensureShareAndStreamsFormatLevel raises the cluster's data format version to the one that share and Streams groups need, if it is lower.
 // Handlers call it after authorization and before a request that may create such a group. It returns codeNone, or an error code
 // and message.
-func (h *Handler) ensureGroupKindsLevel() (int16, *string) {
+func (h *Handler) ensureShareAndStreamsFormatLevel() (int16, *string) {
 	img := h.cfg.Cluster.Image()
 	if img.Level() >= image.GroupKindsLevel {
 		return codeNone, nil

@@ -65,7 +65,7 @@ func (h *Handler) partitionsCreated(validateOnly bool) func(request.NewTopic) in
 
 func partitionsDeleted(img *image.Image) func(request.TopicRef) int {
 	return func(ref request.TopicRef) int {
-		if t, code := topicFor(img, ref.Name == "", ref.Name, ref.ID); code == codeNone {
+		if t, code := lookUpTopic(img, ref.Name == "", ref.Name, ref.ID); code == codeNone {
 			return len(t.Partitions)
 		}
 		return 0

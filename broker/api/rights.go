@@ -41,11 +41,11 @@ var (
 	writeTxn       = accessRule{whole: []permission{{access.Write, access.TransactionalID}}}
 )
 
-func onCluster(op access.Operation) accessRule {
+func clusterAccessRule(op access.Operation) accessRule {
 	return accessRule{whole: []permission{{op, access.Cluster}}}
 }
 
-func perItem(text string) accessRule { return accessRule{items: text} }
+func perItemAccessRule(text string) accessRule { return accessRule{items: text} }
 
 // and returns a rule that needs the rights of both rules.
 func (r accessRule) and(o accessRule) accessRule {
@@ -136,11 +136,11 @@ func (h *Handler) allowedOnClusterOrTopic(c call, clusterOp, op access.Operation
 	return rights.Has(clusterOp, access.Cluster, access.ClusterName) || rights.May(op, access.Topic, topic)
 }
 
-// permittedTopic is topicFor for a caller that needs a right on the topic. A name is
+// permittedTopic is lookUpTopic for a caller that needs a right on the topic. A name is
 // checked before its existence, so a denial does not tell whether the topic exists. Only
 // the connection's reader may call it.
 func (h *Handler) permittedTopic(c call, op access.Operation, img *image.Image, byID bool, name string, id [16]byte) (*image.Topic, int16) {
-	topic, code := topicFor(img, byID, name, id)
+	topic, code := lookUpTopic(img, byID, name, id)
 	switch {
 	case h.cfg.Authorizer == nil, c.forwarded, code == codeUnknownTopicID:
 	case code == codeNone && !c.aclCache.May(h.rights(c), op, topic.Name), code != codeNone && !h.rights(c).May(op, access.Topic, name):

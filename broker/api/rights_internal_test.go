@@ -32,8 +32,8 @@ func TestARequestThatCannotBeDecidedClosesTheConnection(t *testing.T) {
 		return err
 	}
 	require.NoError(t, admit(noRightsNeeded))
-	require.ErrorIs(t, admit(perItem("a right")), ErrDenied, "before the ACLs are loaded")
+	require.ErrorIs(t, admit(perItemAccessRule("a right")), ErrDenied, "before the ACLs are loaded")
 	a.MarkLoaded()
-	require.NoError(t, admit(perItem("a right")))
+	require.NoError(t, admit(perItemAccessRule("a right")))
 	require.ErrorIs(t, admit(accessRule{}), ErrDenied)
 }

@@ -29,9 +29,9 @@ func (h *Handler) shareGroupsEnabled() bool {
 	return h.cfg.ShareGroups != nil && h.groupKindEnabled(image.ShareFeature)
 }
 
-// changeQueues runs change, which resets or deletes a share group's offsets, and then has the partition leaders apply the
+// changeShareOffsets runs change, which resets or deletes a share group's offsets, and then has the partition leaders apply the
 // result. A failed change may have been partly applied.
-func (h *Handler) changeQueues(ctx context.Context, groupID string, change func() error) error {
+func (h *Handler) changeShareOffsets(ctx context.Context, groupID string, change func() error) error {
 	if h.cfg.ShareGroups == nil || h.cfg.Queues == nil {
 		return change()
 	}

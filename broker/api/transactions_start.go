@@ -4,10 +4,10 @@ import (
 	"strandline/metadata/image"
 )
 
-// ensureTransactionsLevel raises the cluster to the format level of transactions, unless it is
+// ensureTransactionsFormatLevel raises the cluster to the format level of transactions, unless it is
 // there already. It returns codeNone once the local image shows that level, and otherwise
 // the code and text for a FindCoordinator response of the given version.
-func (h *Handler) ensureTransactionsLevel(version int16) (int16, string) {
+func (h *Handler) ensureTransactionsFormatLevel(version int16) (int16, string) {
 	img := h.cfg.Cluster.Image()
 	if _, started := img.Transactions(); started {
 		return codeNone, ""

@@ -43,9 +43,9 @@ func (h *Handler) clientZone(c *Conn, clientID []byte) zone.Client {
 	return zone.Client{Zone: m.client.Zone, Steered: m.client.Steered && !m.command}
 }
 
-// steeringZone returns the zone whose replicas are advertised to the client as leaders, or "". The zone that the client runs in
+// clientRoutingZone returns the zone whose replicas are advertised to the client as leaders, or "". The zone that the client runs in
 // is c.from.Zone. Both stay valid after detachFromFrame.
-func steeringZone(c call) string {
+func clientRoutingZone(c call) string {
 	if !c.from.Steered {
 		return ""
 	}
@@ -54,7 +54,7 @@ func steeringZone(c call) string {
 
 // advertisedLeader returns the broker that a request's client is given as a partition's leader.
 func (h *Handler) advertisedLeader(c call, img *image.Image, t *image.Topic, partition int32) cluster.BrokerID {
-	return zone.Leader(img, t, partition, steeringZone(c), c.Listener)
+	return zone.Leader(img, t, partition, clientRoutingZone(c), c.Listener)
 }
 
 // leaderHint returns the current leader to include in a Produce or Fetch error. For a bucket topic, a broker never returns

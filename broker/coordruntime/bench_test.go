@@ -118,7 +118,7 @@ func BenchmarkViewOfManyGroups(b *testing.B) {
 		var applied atomic.Int64
 		v, err := openView(views, cluster.TopicPartition{Topic: cluster.TopicID{7}, Partition: int32(p)}, identity{}, &applied)
 		require.NoError(b, err)
-		require.NoError(b, v.restart(partition.LogState{}))
+		require.NoError(b, v.resetToLogStart(partition.LogState{}))
 		all = append(all, v)
 	}
 	builder, value := recordbatch.Builder{}, make([]byte, 41)

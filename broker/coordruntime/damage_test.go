@@ -266,7 +266,7 @@ func TestADamagedBatchIsNamed(t *testing.T) {
 		var applied atomic.Int64
 		v, err := openView(k.views, log.TopicPartition(), identity{}, &applied)
 		require.NoError(t, err)
-		require.NoError(t, v.restart(log.LogState()))
+		require.NoError(t, v.resetToLogStart(log.LogState()))
 		_, err = v.advance(log, 1<<20)
 		require.ErrorContains(t, err, "batch at offset 3: ")
 		require.Zero(t, v.next)

@@ -18,8 +18,8 @@ const (
 	retryInterval = time.Second
 	// syncInterval is how often the views are synced to disk. A power loss can undo this much of their progress.
 	syncInterval = 5 * time.Second
-	// applyStepsMax bounds the log chunks applied to one follower's view before the next follower gets its turn.
-	applyStepsMax = 16
+	// followerChunksPerTurnMax bounds the log chunks applied to one follower's view before the next follower gets its turn.
+	followerChunksPerTurnMax = 16
 )
 
 // replica is the runtime's state for one local replica of the internal topic.
@@ -147,23 +147,23 @@ func (r *Runtime) startShardLocked(rep *replica, epoch cluster.LeaderEpoch) {
 	s := newShard(r, rep, epoch)
 	rep.shard = s
 	rep.p.RemoveWaiter(r.woken) // the shard registers its own waiter
-	r.setLedLocked(rep.tp.Partition, s)
+	r.setLeaderShardLocked(rep.tp.Partition, s)
 	r.workers.Go(func() {
 		err := s.run()
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		rep.shard = nil
 		if (*r.led.Load())[rep.tp.Partition] == s {
-			r.setLedLocked(rep.tp.Partition, nil)
+			r.setLeaderShardLocked(rep.tp.Partition, nil)
 		}
 		if !rep.unhosted.Load() {
 			rep.p.AddWaiter(r.woken)
 		}
-		r.recordExitLocked(rep, err)
+		r.recordWorkerExitLocked(rep, err)
 	})
 }
 
-func (r *Runtime) setLedLocked(partition int32, s *shard) {
+func (r *Runtime) setLeaderShardLocked(partition int32, s *shard) {
 	led := maps.Clone(*r.led.Load())
 	if s == nil {
 		delete(led, partition)
@@ -187,12 +187,12 @@ func (r *Runtime) startApplierLocked(rep *replica, work func(*replica) error) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		rep.busy = false
-		r.recordExitLocked(rep, err)
+		r.recordWorkerExitLocked(rep, err)
 	})
 }
 
-// recordExitLocked records why a leader's shard or a follower's applier goroutine stopped.
-func (r *Runtime) recordExitLocked(rep *replica, err error) {
+// recordWorkerExitLocked records why a leader's shard or a follower's applier goroutine stopped.
+func (r *Runtime) recordWorkerExitLocked(rep *replica, err error) {
 	defer r.wakeWatcher()
 	if errors.Is(err, errViewInUse) {
 		rep.retryAt = time.Now().Add(retryInterval)
@@ -231,7 +231,7 @@ func (r *Runtime) advanceFollowerView(rep *replica) (err error) {
 			return err
 		}
 	}
-	for range applyStepsMax {
+	for range followerChunksPerTurnMax {
 		st := rep.p.LogState()
 		if r.closed() || rep.unhosted.Load() || st.Leading || st.Offline != nil {
 			return nil
@@ -286,16 +286,16 @@ func (r *Runtime) openView(rep *replica) (*view, error) {
 func (r *Runtime) advanceView(rep *replica, v *view, st partition.LogState) (more bool, err error) {
 	if why := v.mismatchReason(st, rep.p); why != "" {
 		if v.hasPosition {
-			if v.rebuiltFor != nil && *v.rebuiltFor == removalsOf(rep.p.LogState()) {
+			if v.rebuiltFor != nil && *v.rebuiltFor == logRemovalsOf(rep.p.LogState()) {
 				return false, fmt.Errorf("%w: %s", errRebuiltViewMismatch, why)
 			}
-			now := removalsOf(st)
+			now := logRemovalsOf(st)
 			v.rebuiltFor = &now
 			r.rebuilt.Add(1)
 			r.cfg.Logger.Info("a coordinator's view is built again, because its log was truncated or compacted", "topic", r.cfg.Topic,
 				"partition", rep.tp.Partition, "view_at", v.next, "leader_epoch", v.epoch, "reason", why)
 		}
-		if err := v.restart(st); err != nil {
+		if err := v.resetToLogStart(st); err != nil {
 			return false, err
 		}
 	}
@@ -303,7 +303,7 @@ func (r *Runtime) advanceView(rep *replica, v *view, st partition.LogState) (mor
 		return false, nil
 	}
 	more, err = v.advance(rep.p, r.cfg.Limits.ApplyBytes)
-	if errors.Is(err, partition.ErrOffsetOutOfRange) && removalsOf(rep.p.LogState()) != removalsOf(st) {
+	if errors.Is(err, partition.ErrOffsetOutOfRange) && logRemovalsOf(rep.p.LogState()) != logRemovalsOf(st) {
 		return true, nil // the next step compares the view with the changed log
 	}
 	return more && v.next < st.HighWatermark, err

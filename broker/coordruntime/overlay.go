@@ -51,9 +51,9 @@ func (o *overlay) get(viewKey []byte) (Entry, bool) {
 	return Entry{}, false
 }
 
-// matching returns the newest versions of the keys with a prefix, starting at from,
+// entriesWithPrefix returns the newest versions of the keys with a prefix, starting at from,
 // tombstones included, in the order of keys.
-func (o *overlay) matching(prefix, from []byte) []Entry {
+func (o *overlay) entriesWithPrefix(prefix, from []byte) []Entry {
 	o.indexVersions()
 	var found []Entry
 	for _, v := range o.latest {
@@ -103,8 +103,8 @@ func (o *overlay) push(schema Schema, r Record, timestamp int64) error {
 	return nil
 }
 
-// mark returns the number of records in the batch being built, which can be passed to rollback.
-func (o *overlay) mark() int { return len(o.layers[len(o.layers)-1]) }
+// rollbackPoint returns the number of records in the batch being built, which can be passed to rollback.
+func (o *overlay) rollbackPoint() int { return len(o.layers[len(o.layers)-1]) }
 
 // rollback removes the versions pushed after mark, newest first.
 func (o *overlay) rollback(mark int) {
@@ -144,8 +144,8 @@ func (o *overlay) removeVersions(versions []*keyVersion) {
 	}
 }
 
-// dropOldest removes the records of the oldest batch, once the view has applied that batch.
-func (o *overlay) dropOldest() {
+// dropOldestLayer removes the records of the oldest batch, once the view has applied that batch.
+func (o *overlay) dropOldestLayer() {
 	late := 0
 	for _, v := range o.layers[0] {
 		if v.indexed {

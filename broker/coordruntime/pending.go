@@ -19,8 +19,8 @@ import (
 // change, so a shallow copy is a snapshot.
 type openTxns map[cluster.ProducerID][]PendingRecord
 
-// matching yields the records under a view key prefix, by producer id and offset.
-func (o openTxns) matching(prefix []byte) iter.Seq2[PendingRecord, error] {
+// recordsWithPrefix yields the records under a view key prefix, by producer id and offset.
+func (o openTxns) recordsWithPrefix(prefix []byte) iter.Seq2[PendingRecord, error] {
 	return func(yield func(PendingRecord, error) bool) {
 		if len(o) == 0 {
 			return
@@ -50,7 +50,7 @@ func (p *pendingTxns) reset() { p.open, p.keys, p.changed = openTxns{}, map[stri
 
 // add loads one pending record from its database entry.
 func (p *pendingTxns) add(e store.Entry) error {
-	record, err := parsePending(e)
+	record, err := parsePendingRecord(e)
 	if err != nil {
 		return err
 	}
@@ -107,7 +107,7 @@ func (v *view) snapshot() (snapshotReader, error) {
 // addPending keeps a transactional record until its marker.
 func (v *view) addPending(b *store.WriteBatch, producer cluster.ProducerID, viewKey []byte, r recordbatch.Record) error {
 	if planted.On(planted.PendingOffsetVisible) {
-		v.set(b, viewKey, r)
+		v.setLatestRecord(b, viewKey, r)
 		return nil
 	}
 	v.value = appendRecord(v.value[:0], viewKey, r)
@@ -138,9 +138,9 @@ func (v *view) removePending(b *store.WriteBatch, producer cluster.ProducerID, d
 	}
 }
 
-// dropSuperseded drops records of open transactions that precede a tombstone for the same key. This must happen now: the view
+// dropPendingBeforeTombstone drops records of open transactions that precede a tombstone for the same key. This must happen now: the view
 // keeps no tombstones, so applyMarker could not tell later that those records are outdated.
-func (v *view) dropSuperseded(b *store.WriteBatch, viewKey []byte, tombstone cluster.Offset) {
+func (v *view) dropPendingBeforeTombstone(b *store.WriteBatch, viewKey []byte, tombstone cluster.Offset) {
 	if v.pending.keys[string(viewKey)] == 0 {
 		return
 	}
@@ -162,12 +162,12 @@ func (v *view) applyMarker(b *store.Batch, batch recordbatch.Batch) error {
 		return nil
 	}
 	for _, p := range records {
-		current, ok, err := get(b, v.tp, p.ViewKey)
+		current, ok, err := getViewEntry(b, v.tp, p.ViewKey)
 		if err != nil {
 			return v.wrapDBError(err)
 		}
 		if !ok || current.Offset < p.Offset {
-			v.set(b.WriteBatch, p.ViewKey, recordbatch.Record{Offset: p.Offset, Timestamp: p.Timestamp, Key: p.Key, Value: p.Value})
+			v.setLatestRecord(b.WriteBatch, p.ViewKey, recordbatch.Record{Offset: p.Offset, Timestamp: p.Timestamp, Key: p.Key, Value: p.Value})
 		}
 	}
 	return nil

@@ -9,8 +9,8 @@ import (
 	"strandline/metadata/store"
 )
 
-// get reads an entry of a view.
-func get(db store.Reader, tp cluster.TopicPartition, viewKey []byte) (Entry, bool, error) {
+// getViewEntry reads an entry of a view.
+func getViewEntry(db store.Reader, tp cluster.TopicPartition, viewKey []byte) (Entry, bool, error) {
 	value, ok, err := db.Get(store.AppendViewEntryKey(make([]byte, 0, 64), tp, viewKey))
 	if err != nil || !ok {
 		return Entry{}, false, err
@@ -23,8 +23,8 @@ func get(db store.Reader, tp cluster.TopicPartition, viewKey []byte) (Entry, boo
 	return e, true, nil
 }
 
-// scan reads the entries of a view, from a key on.
-func scan(db store.Reader, tp cluster.TopicPartition, prefix, from []byte) iter.Seq2[Entry, error] {
+// scanViewEntries reads the entries of a view, from a key on.
+func scanViewEntries(db store.Reader, tp cluster.TopicPartition, prefix, from []byte) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
 		keys := store.ViewEntries(tp, prefix)
 		if bytes.Compare(from, prefix) > 0 {
@@ -66,14 +66,16 @@ type snapshotReader struct {
 	open openTxns
 }
 
-func (r snapshotReader) Get(viewKey []byte) (Entry, bool, error) { return get(r.snap, r.tp, viewKey) }
+func (r snapshotReader) Get(viewKey []byte) (Entry, bool, error) {
+	return getViewEntry(r.snap, r.tp, viewKey)
+}
 
 func (r snapshotReader) Scan(prefix []byte) iter.Seq2[Entry, error] {
-	return scan(r.snap, r.tp, prefix, nil)
+	return scanViewEntries(r.snap, r.tp, prefix, nil)
 }
 
 func (r snapshotReader) ScanFrom(prefix, from []byte) iter.Seq2[Entry, error] {
-	return scan(r.snap, r.tp, prefix, from)
+	return scanViewEntries(r.snap, r.tp, prefix, from)
 }
 
 func (r snapshotReader) Sets(prefix []byte) iter.Seq2[[]byte, error] {
@@ -99,7 +101,7 @@ func (r snapshotReader) Sets(prefix []byte) iter.Seq2[[]byte, error] {
 }
 
 func (r snapshotReader) Pending(prefix []byte) iter.Seq2[PendingRecord, error] {
-	return r.open.matching(prefix)
+	return r.open.recordsWithPrefix(prefix)
 }
 
 // liveReader reads a view together with the leader's uncommitted records, on the shard's goroutine.
@@ -113,17 +115,17 @@ func (r liveReader) Get(viewKey []byte) (Entry, bool, error) {
 	if e, ok := r.overlay.get(viewKey); ok {
 		return e, e.Value != nil, nil
 	}
-	e, ok, err := get(r.view.db, r.view.tp, viewKey)
+	e, ok, err := getViewEntry(r.view.db, r.view.tp, viewKey)
 	return e, ok, r.view.wrapDBError(err)
 }
 
 func (r liveReader) Scan(prefix []byte) iter.Seq2[Entry, error] { return r.ScanFrom(prefix, nil) }
 
 func (r liveReader) ScanFrom(prefix, from []byte) iter.Seq2[Entry, error] {
-	above := r.overlay.matching(prefix, from)
+	above := r.overlay.entriesWithPrefix(prefix, from)
 	return func(yield func(Entry, error) bool) {
 		rest := above
-		for e, err := range scan(r.view.db, r.view.tp, prefix, from) {
+		for e, err := range scanViewEntries(r.view.db, r.view.tp, prefix, from) {
 			if err != nil {
 				yield(Entry{}, r.view.wrapDBError(err))
 				return
@@ -171,7 +173,7 @@ func (r liveReader) Sets(prefix []byte) iter.Seq2[[]byte, error] {
 
 func (r liveReader) Pending(prefix []byte) iter.Seq2[PendingRecord, error] {
 	return func(yield func(PendingRecord, error) bool) {
-		for p := range r.view.pending.open.matching(prefix) {
+		for p := range r.view.pending.open.recordsWithPrefix(prefix) {
 			if !yield(p, nil) {
 				return
 			}

@@ -134,12 +134,12 @@ func (r *Runtime) Do(partition int32, fn func(now time.Time, m Machine, tx *Tx))
 	if s := (*r.led.Load())[partition]; s != nil {
 		err = s.enqueue(fn)
 	}
-	return r.currentStateError(partition, err)
+	return r.translateLeadershipEnded(partition, err)
 }
 
-// currentStateError replaces errLeadershipEnded with the error for the partition's current state, which is ErrLoading if this
+// translateLeadershipEnded replaces errLeadershipEnded with the error for the partition's current state, which is ErrLoading if this
 // broker still leads it.
-func (r *Runtime) currentStateError(partition int32, err error) error {
+func (r *Runtime) translateLeadershipEnded(partition int32, err error) error {
 	switch {
 	case !errors.Is(err, errLeadershipEnded):
 		return err
@@ -172,12 +172,12 @@ func (r *Runtime) closed() bool {
 func (r *Runtime) Read(partition int32, fn func(Reader) error) error {
 	s := (*r.led.Load())[partition]
 	if s == nil {
-		return r.currentStateError(partition, errLeadershipEnded)
+		return r.translateLeadershipEnded(partition, errLeadershipEnded)
 	}
 	if err := s.checkServing(); err != nil {
-		return r.currentStateError(partition, err)
+		return r.translateLeadershipEnded(partition, err)
 	}
-	s.awaitMarkers()
+	s.awaitTxnMarkersInView()
 	reader, err := s.view.snapshot()
 	if err != nil {
 		return ErrLoading // the view's database was replaced
@@ -186,11 +186,11 @@ func (r *Runtime) Read(partition int32, fn func(Reader) error) error {
 	// A serving shard's view is never dropped, so this check proves that the
 	// snapshot is complete.
 	if err := s.checkServing(); err != nil {
-		return r.currentStateError(partition, err)
+		return r.translateLeadershipEnded(partition, err)
 	}
 	// The shard may not have noticed yet that a new leader accepts commits.
 	if st := s.rep.p.LogState(); !st.Leading || st.LeaderEpoch != s.epoch {
-		return r.currentStateError(partition, errLeadershipEnded)
+		return r.translateLeadershipEnded(partition, errLeadershipEnded)
 	}
 	err = fn(reader)
 	if err != nil {

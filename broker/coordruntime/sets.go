@@ -18,8 +18,8 @@ const (
 // when sets are listed.
 const maybeEmptySetsMax = 4096
 
-// markSet marks a key set as non-empty or as possibly empty.
-func (v *view) markSet(b *store.WriteBatch, set []byte, filled bool) {
+// markKeySetFilled marks a key set as non-empty or as possibly empty.
+func (v *view) markKeySetFilled(b *store.WriteBatch, set []byte, filled bool) {
 	note := setMaybeEmpty
 	if filled {
 		note = setNonEmpty
@@ -38,8 +38,8 @@ func (v *view) markSet(b *store.WriteBatch, set []byte, filled bool) {
 	}
 }
 
-// dropEmptySets removes the marks of the key sets that the last step emptied. Readers check any that remain.
-func (v *view) dropEmptySets() error {
+// dropEmptyKeySetMarks removes the marks of the key sets that the last step emptied. Readers check any that remain.
+func (v *view) dropEmptyKeySetMarks() error {
 	v.lastMark = ""
 	if len(v.maybeEmpty) == 0 {
 		return nil

@@ -33,11 +33,11 @@ const tickIntervalMin = time.Millisecond
 // leads about fifty partitions, most of them empty.
 const slowLoadThreshold = time.Second
 
-// keptBytesMax is the size of the largest buffer that a shard keeps for reuse.
-const keptBytesMax = 256 << 10
+// retainedBufferBytesMax is the size of the largest buffer that a shard keeps for reuse.
+const retainedBufferBytesMax = 256 << 10
 
-// eventsMax bounds the events that run between checks of the high watermark.
-const eventsMax = 512
+// eventsPerRoundMax bounds the events that run between checks of the high watermark.
+const eventsPerRoundMax = 512
 
 // shard runs one partition's machine while this broker leads it in one leader epoch. Only
 // its goroutine uses the fields, except those marked as shared.
@@ -265,7 +265,7 @@ func (s *shard) applyCommitted(st partition.LogState) error {
 		if s.view.missedTombstones(st) {
 			return errViewReplaced
 		}
-		more, err := s.view.advance(s.rep.p, min(keptBytesMax, s.r.cfg.Limits.ApplyBytes))
+		more, err := s.view.advance(s.rep.p, min(retainedBufferBytesMax, s.r.cfg.Limits.ApplyBytes))
 		if err != nil {
 			if _, lost := s.checkLeadership(); lost != nil {
 				return lost
@@ -290,7 +290,7 @@ func (s *shard) completeBatches(err error) {
 			break
 		}
 		if b.layer && err == nil {
-			s.overlay.dropOldest()
+			s.overlay.dropOldestLayer()
 		}
 		s.inFlight.bytes -= b.bytes
 		for _, fn := range b.callbacks {
@@ -318,14 +318,14 @@ func (s *shard) runEvents(st partition.LogState) bool {
 	s.full = false
 	busy := s.tick(st)
 	n := 0
-	for ; s.ran < len(s.todo) && n < eventsMax && s.inFlight.bytes < s.r.cfg.Limits.InFlightBytes; n++ {
+	for ; s.ran < len(s.todo) && n < eventsPerRoundMax && s.inFlight.bytes < s.r.cfg.Limits.InFlightBytes; n++ {
 		e := s.todo[s.ran]
 		s.todo[s.ran] = nil
 		s.ran++
 		now := s.r.cfg.Now()
 		s.runEvent(st, now, func() { e(now, s.machine, &s.tx) })
 	}
-	_ = s.append(st, s.overlay.mark()) // the callbacks have received the error
+	_ = s.append(st, s.overlay.rollbackPoint()) // the callbacks have received the error
 	if len(s.inFlight.batches) > 0 {
 		s.rep.p.FlushAppended() // events that come meanwhile share the next sync
 	}
@@ -366,7 +366,7 @@ func (s *shard) armTimer() {
 // runEvent runs one event and adds its records to the batch. If they do not fit, the
 // batch is appended first (C4).
 func (s *shard) runEvent(st partition.LogState, now time.Time, run func()) {
-	mark := s.overlay.mark()
+	mark := s.overlay.rollbackPoint()
 	if s.r.cfg.Timestamp != nil {
 		now = s.r.cfg.Timestamp()
 	}
@@ -438,7 +438,7 @@ func (s *shard) append(st partition.LogState, mark int) error {
 		}
 		return err
 	}
-	if cap(s.batch) > keptBytesMax {
+	if cap(s.batch) > retainedBufferBytesMax {
 		s.batch = nil
 	}
 	s.overlay.assignOffsets(result.BaseOffset)

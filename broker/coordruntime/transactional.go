@@ -15,7 +15,7 @@ func (r *Runtime) BeginVerification(partition int32, p Producer, adds bool) (Pro
 		err = s.checkServing()
 	}
 	if err != nil {
-		return p, r.currentStateError(partition, err)
+		return p, r.translateLeadershipEnded(partition, err)
 	}
 	p.Guard, err = s.rep.p.BeginVerification(producerstate.TxnWrite{
 		ProducerID: p.ID, ProducerEpoch: p.Epoch, Sequence: recordbatch.NoSequence, Adds: adds,
@@ -26,7 +26,7 @@ func (r *Runtime) BeginVerification(partition int32, p Producer, adds bool) (Pro
 // appendTransactional appends a transactional event's records immediately, in their own batch, so that no other event fails if
 // the partition rejects the producer.
 func (s *shard) appendTransactional(st partition.LogState, tx *Tx) {
-	if s.append(st, s.overlay.mark()) != nil {
+	if s.append(st, s.overlay.rollbackPoint()) != nil {
 		return
 	}
 	b := &s.inFlight.batches[len(s.inFlight.batches)-1]
@@ -36,9 +36,9 @@ func (s *shard) appendTransactional(st partition.LogState, tx *Tx) {
 	}
 }
 
-// awaitMarkers blocks until the view has applied all transaction markers committed so far, or the shard stops. Markers are
+// awaitTxnMarkersInView blocks until the view has applied all transaction markers committed so far, or the shard stops. Markers are
 // appended without going through the shard, so the view can briefly lag behind a completed transaction.
-func (s *shard) awaitMarkers() {
+func (s *shard) awaitTxnMarkersInView() {
 	if len(s.view.pending.publishedTxns()) == 0 || cluster.Offset(s.rep.applied.Load()) >= s.rep.p.LogState().HighWatermark {
 		return
 	}
@@ -57,7 +57,7 @@ func (s *shard) awaitMarkers() {
 	<-caughtUp
 }
 
-// takeCaughtUpChan returns the channel on which awaitMarkers waits, or nil. The caller closes it.
+// takeCaughtUpChan returns the channel on which awaitTxnMarkersInView waits, or nil. The caller closes it.
 func (s *shard) takeCaughtUpChan() (caughtUp chan struct{}) {
 	s.queue.Lock()
 	defer s.queue.Unlock()

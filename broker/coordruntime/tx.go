@@ -134,7 +134,7 @@ func (g *batchCollector) add(tx *Tx) {
 // reset starts the next batch. The caller takes over the previous batch's
 // callbacks.
 func (g *batchCollector) reset() {
-	if g.builder.UncompressedBytes() > keptBytesMax {
+	if g.builder.UncompressedBytes() > retainedBufferBytesMax {
 		g.builder = recordbatch.Builder{}
 	}
 	g.builder.Reset(recordbatch.Options{})

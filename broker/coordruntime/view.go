@@ -31,7 +31,7 @@ type logRemovals struct {
 	start, tombstones cluster.Offset
 }
 
-func removalsOf(st partition.LogState) logRemovals {
+func logRemovalsOf(st partition.LogState) logRemovals {
 	return logRemovals{st.Cuts, st.LogStartOffset, st.CompactedTombstonesBelow}
 }
 
@@ -128,8 +128,8 @@ func (v *view) missedTombstones(st partition.LogState) bool {
 	return st.CompactedTombstonesBelow > max(v.next, v.begun)
 }
 
-// restart empties the view: it begins again where the log begins.
-func (v *view) restart(st partition.LogState) error {
+// resetToLogStart empties the view: it begins again where the log begins.
+func (v *view) resetToLogStart(st partition.LogState) error {
 	b := v.db.NewBatch()
 	for _, r := range store.ViewRanges(v.tp) {
 		b.DeleteRange(r)
@@ -166,7 +166,7 @@ func (v *view) advance(p Partition, maxBytes int) (bool, error) {
 // apply moves the view past whole batches (C1, C2). After an error the view matches its
 // stored position, and must be reopened.
 func (v *view) apply(batches []byte) error {
-	if v.readsOwnWrites(batches) {
+	if v.needsReadableWriteBatch(batches) {
 		b := v.db.NewBatch()
 		defer func() { _ = b.Close() }()
 		return v.applyTo(b.WriteBatch, b, batches)
@@ -176,9 +176,9 @@ func (v *view) apply(batches []byte) error {
 	return v.applyTo(b, nil, batches)
 }
 
-// readsOwnWrites reports whether applying the batches needs a Pebble batch that can be read before it is committed, as
+// needsReadableWriteBatch reports whether applying the batches needs a Pebble batch that can be read before it is committed, as
 // transaction markers do.
-func (v *view) readsOwnWrites(batches []byte) bool {
+func (v *view) needsReadableWriteBatch(batches []byte) bool {
 	for rest := batches; len(rest) > 0; {
 		batch, more, err := recordbatch.First(rest)
 		if err != nil || batch.IsControl() {
@@ -209,7 +209,7 @@ func (v *view) applyTo(b *store.WriteBatch, seen *store.Batch, batches []byte) e
 			if err := v.applyMarker(seen, batch); err != nil {
 				return err
 			}
-		} else if err := v.put(b, batch, at.next); err != nil {
+		} else if err := v.putBatchRecords(b, batch, at.next); err != nil {
 			return err
 		}
 		at.next, at.epoch, changed = batch.NextOffset(), batch.PartitionLeaderEpoch(), true
@@ -217,11 +217,11 @@ func (v *view) applyTo(b *store.WriteBatch, seen *store.Batch, batches []byte) e
 	if !changed {
 		return nil
 	}
-	return v.writeAt(b, at)
+	return v.commitWithPosition(b, at)
 }
 
-// writeAt commits b and the view's new log position atomically.
-func (v *view) writeAt(b *store.WriteBatch, at position) error {
+// commitWithPosition commits b and the view's new log position atomically.
+func (v *view) commitWithPosition(b *store.WriteBatch, at position) error {
 	v.value = at.append(v.value[:0])
 	b.Set(v.positionKey, v.value)
 	if err := v.commit(b); err != nil {
@@ -229,12 +229,12 @@ func (v *view) writeAt(b *store.WriteBatch, at position) error {
 	}
 	v.position = at
 	v.publishPosition()
-	return v.dropEmptySets()
+	return v.dropEmptyKeySetMarks()
 }
 
-// put writes a batch's records from an offset on to the view. Transactional records are
+// putBatchRecords writes a batch's records from an offset on to the view. Transactional records are
 // stored as pending.
-func (v *view) put(b *store.WriteBatch, batch recordbatch.Batch, from cluster.Offset) error {
+func (v *view) putBatchRecords(b *store.WriteBatch, batch recordbatch.Batch, from cluster.Offset) error {
 	open := batch.IsTransactional()
 	for r, err := range v.decoder.Records(batch) {
 		if err != nil {
@@ -247,7 +247,7 @@ func (v *view) put(b *store.WriteBatch, batch recordbatch.Batch, from cluster.Of
 			return fmt.Errorf("record at %d: %w", r.Offset, err)
 		}
 		if !open {
-			v.set(b, v.viewKey, r)
+			v.setLatestRecord(b, v.viewKey, r)
 		} else if err := v.addPending(b, batch.ProducerID(), v.viewKey, r); err != nil {
 			return err
 		}
@@ -255,15 +255,15 @@ func (v *view) put(b *store.WriteBatch, batch recordbatch.Batch, from cluster.Of
 	return nil
 }
 
-// set makes a record the latest under its view key.
-func (v *view) set(b *store.WriteBatch, viewKey []byte, r recordbatch.Record) {
+// setLatestRecord makes a record the latest under its view key.
+func (v *view) setLatestRecord(b *store.WriteBatch, viewKey []byte, r recordbatch.Record) {
 	if n := v.schema.SetBytes(viewKey); n > 0 {
-		v.markSet(b, viewKey[:n], r.Value != nil)
+		v.markKeySetFilled(b, viewKey[:n], r.Value != nil)
 	}
 	v.key = store.AppendViewEntryKey(v.key[:0], v.tp, viewKey)
 	if r.Value == nil {
 		b.Delete(v.key)
-		v.dropSuperseded(b, viewKey, r.Offset)
+		v.dropPendingBeforeTombstone(b, viewKey, r.Offset)
 		return
 	}
 	v.value = appendRecord(v.value[:0], nil, r)
@@ -338,7 +338,7 @@ func parseRecord(value []byte, pending bool) (Entry, error) {
 	return e, nil
 }
 
-func parsePending(e store.Entry) (PendingRecord, error) {
+func parsePendingRecord(e store.Entry) (PendingRecord, error) {
 	producer, offset, ok := store.ViewPendingRecord(e.Key)
 	if !ok {
 		return PendingRecord{}, corruptEntryError(e.Key, errBadView)

@@ -51,7 +51,7 @@ type overrideApplier struct {
 // Follow applies the stored broker overrides, and then their changes until stop is called.
 func Follow(ctx context.Context, cfg Config) (stop func()) {
 	d := &overrideApplier{Config: cfg, warned: map[config.Warning]bool{}}
-	d.atStart = d.layers()
+	d.atStart = d.configLayers()
 	d.Broker.SetPoolSizes(d.atStart)
 	d.apply(ctx)
 	d.started = true
@@ -82,13 +82,13 @@ func Follow(ctx context.Context, cfg Config) (stop func()) {
 	}
 }
 
-func (d *overrideApplier) layers() config.Layers {
+func (d *overrideApplier) configLayers() config.Layers {
 	img, b := d.Watch.Image(), d.Broker
 	return config.Layers{Broker: img.BrokerConfig(cluster.BrokerID(b.NodeID)), Cluster: img.BrokerConfig(cluster.NoBroker), Static: b.Static}
 }
 
 func (d *overrideApplier) apply(ctx context.Context) {
-	layers, listeners := d.layers(), d.Broker.Listeners
+	layers, listeners := d.configLayers(), d.Broker.Listeners
 	rates := config.EffectiveTierRates(layers)
 	d.setRate(d.Fetch, "remote.log.manager.fetch.max.bytes.per.second", rates.Fetch)
 	d.setRate(d.Copy, "remote.log.manager.copy.max.bytes.per.second", rates.Copy)

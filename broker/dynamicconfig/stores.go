@@ -47,7 +47,7 @@ func OpenStores(b *config.Broker, keys *keystore.Set, fs disk.FS) (*Stores, erro
 	if err == nil && json.Unmarshal(data, &s.active) != nil {
 		err = errors.New("it is damaged")
 	}
-	for _, listener := range s.listeners(slices.Collect(maps.Keys(s.active))) {
+	for _, listener := range s.affectedTLSListeners(slices.Collect(maps.Keys(s.active))) {
 		err = errors.Join(err, s.withListenerSettings(listener, s.active, keys.Override))
 	}
 	if err != nil {
@@ -59,12 +59,12 @@ func OpenStores(b *config.Broker, keys *keystore.Set, fs disk.FS) (*Stores, erro
 func (s *Stores) file() string { return path.Join(s.broker.MetadataLogDir, storesFile) }
 
 // Check verifies that the TLS key and trust stores in a config change can be loaded, without activating them.
-func (s *Stores) Check(c request.AlterConfig) error { return s.change(c, false) }
+func (s *Stores) Check(c request.AlterConfig) error { return s.checkOrApplyChange(c, false) }
 
 // Apply activates the TLS key and trust stores of a committed config change. Setting the same location again reloads the file.
-func (s *Stores) Apply(c request.AlterConfig) error { return s.change(c, true) }
+func (s *Stores) Apply(c request.AlterConfig) error { return s.checkOrApplyChange(c, true) }
 
-func (s *Stores) change(c request.AlterConfig, apply bool) error {
+func (s *Stores) checkOrApplyChange(c request.AlterConfig, apply bool) error {
 	if s == nil || c.Kind != request.BrokerResource {
 		return nil
 	}
@@ -88,7 +88,7 @@ func (s *Stores) change(c request.AlterConfig, apply bool) error {
 			}
 		}
 	}
-	listeners := s.listeners(touched)
+	listeners := s.affectedTLSListeners(touched)
 	for _, listener := range listeners {
 		if err := s.withListenerSettings(listener, next, s.keys.CheckOverride); err != nil {
 			return err
@@ -118,8 +118,8 @@ func (s *Stores) withListenerSettings(listener string, overrides map[string]stri
 	return f(listener, settings)
 }
 
-// listeners returns the TLS listeners that the key store settings apply to.
-func (s *Stores) listeners(keys []string) (names []string) {
+// affectedTLSListeners returns the TLS listeners that the key store settings apply to.
+func (s *Stores) affectedTLSListeners(keys []string) (names []string) {
 	for _, key := range keys {
 		if name, ok := s.broker.ListenerOfKeyStoreKey(key); ok && !slices.Contains(names, name) {
 			names = append(names, name)

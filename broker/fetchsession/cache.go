@@ -101,7 +101,7 @@ func (c *Cache) Begin(now time.Time, h Header, asks []PartitionRequest, forget [
 	if s == nil || s.principal != h.Principal {
 		return Handle{}, false, ErrUnknown
 	}
-	t, size, err := s.begin(h, asks, forget)
+	t, size, err := s.applyIncrementalRequest(h, asks, forget)
 	if err != nil {
 		return Handle{}, false, err
 	}
@@ -112,7 +112,7 @@ func (c *Cache) Begin(now time.Time, h Header, asks []PartitionRequest, forget [
 	return t, true, c.touch(s, now, size)
 }
 
-func (s *Session) begin(h Header, asks []PartitionRequest, forget []Key) (Handle, int, error) {
+func (s *Session) applyIncrementalRequest(h Header, asks []PartitionRequest, forget []Key) (Handle, int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
@@ -210,7 +210,7 @@ func (c *Cache) updateEntry(s *Session, now time.Time, size int) {
 	c.parts += size - s.size
 	resized := s.size != size
 	s.lastUsed, s.size = now, size
-	c.old.set(s, now.Sub(s.created) > idleMax, resized)
+	c.old.updateMembership(s, now.Sub(s.created) > idleMax, resized)
 }
 
 func (c *Cache) closeSession(h Header) {
@@ -247,7 +247,7 @@ type evictionHeap struct {
 	sessions []*Session
 }
 
-func (e *evictionHeap) set(s *Session, member, resized bool) {
+func (e *evictionHeap) updateMembership(s *Session, member, resized bool) {
 	switch at := s.index; {
 	case member && at < 0:
 		heap.Push(e, s)

@@ -81,11 +81,11 @@ func (s *Session) add(a PartitionRequest) *CachedPartition {
 	}
 	p := &CachedPartition{PartitionRequest: a, sent: unsentOffsets}
 	s.parts[a.Key] = p
-	s.link(p)
+	s.appendToServeOrder(p)
 	return p
 }
 
-func (s *Session) link(p *CachedPartition) {
+func (s *Session) appendToServeOrder(p *CachedPartition) {
 	p.prev, p.next = s.ring.prev, &s.ring
 	p.prev.next, p.next.prev = p, p
 }
@@ -110,7 +110,7 @@ func (s *Session) recordResult(p *CachedPartition, a PartitionResult) bool {
 	}
 	if a.Data { // a partition with data moves to the end of the order (F3)
 		p.unlink()
-		s.link(p)
+		s.appendToServeOrder(p)
 	}
 	return must
 }

@@ -47,8 +47,8 @@ func MetadataRecord(group string, m Metadata) Record {
 		Version:               groupMetadataVersionWritten,
 		ProtocolType:          m.ProtocolType,
 		Generation:            m.Generation,
-		Protocol:              orNil(m.Protocol),
-		Leader:                orNil(m.Leader),
+		Protocol:              nilIfEmpty(m.Protocol),
+		Leader:                nilIfEmpty(m.Leader),
 		CurrentStateTimestamp: -1,
 	}
 	if !m.StateTime.IsZero() {
@@ -57,7 +57,7 @@ func MetadataRecord(group string, m Metadata) Record {
 	for _, member := range m.Members {
 		v.Members = append(v.Members, kmsg.GroupMetadataValueMember{
 			MemberID:               member.MemberID,
-			InstanceID:             orNil(member.InstanceID),
+			InstanceID:             nilIfEmpty(member.InstanceID),
 			ClientID:               member.Client.ID,
 			ClientHost:             member.Client.Host,
 			RebalanceTimeoutMillis: int32(member.RebalanceTimeout.Milliseconds()),
@@ -79,7 +79,7 @@ func ParseMetadata(value []byte) (Metadata, error) {
 	if err := parseValue("group metadata", value, groupMetadataVersionMax, v.ReadFrom); err != nil {
 		return Metadata{}, err
 	}
-	m := Metadata{ProtocolType: v.ProtocolType, Generation: v.Generation, Protocol: orEmpty(v.Protocol), Leader: orEmpty(v.Leader)}
+	m := Metadata{ProtocolType: v.ProtocolType, Generation: v.Generation, Protocol: emptyIfNil(v.Protocol), Leader: emptyIfNil(v.Leader)}
 	if v.CurrentStateTimestamp >= 0 {
 		m.StateTime = time.UnixMilli(v.CurrentStateTimestamp)
 	}
@@ -90,7 +90,7 @@ func ParseMetadata(value []byte) (Metadata, error) {
 		}
 		m.Members = append(m.Members, MemberMetadata{
 			MemberID:         member.MemberID,
-			InstanceID:       orEmpty(member.InstanceID),
+			InstanceID:       emptyIfNil(member.InstanceID),
 			Client:           Client{ID: member.ClientID, Host: member.ClientHost},
 			RebalanceTimeout: time.Duration(rebalance) * time.Millisecond,
 			SessionTimeout:   time.Duration(member.SessionTimeoutMillis) * time.Millisecond,
@@ -101,14 +101,14 @@ func ParseMetadata(value []byte) (Metadata, error) {
 	return m, nil
 }
 
-func orNil(s string) *string {
+func nilIfEmpty(s string) *string {
 	if s == "" {
 		return nil
 	}
 	return &s
 }
 
-func orEmpty(s *string) string {
+func emptyIfNil(s *string) string {
 	if s == nil {
 		return ""
 	}

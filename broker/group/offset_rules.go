@@ -75,7 +75,7 @@ func CommitOffsets(now time.Time, cfg OffsetConfig, groupID string, rules Offset
 	}
 	buf := make([]byte, 0, size)
 	for i, p := range req.Partitions {
-		if exceedsUTF16Length(p.Metadata, cfg.MetadataMax) || len(p.Metadata) > recordTextMax {
+		if exceedsUTF16Length(p.Metadata, cfg.MetadataMax) || len(p.Metadata) > recordStringBytesMax {
 			response.Partitions[i] = ErrOffsetMetadataTooLarge
 			continue
 		}
@@ -90,8 +90,8 @@ func CommitOffsets(now time.Time, cfg OffsetConfig, groupID string, rules Offset
 	return fx
 }
 
-// recordTextMax is the maximum length of a string in a record, whose length field is an int16.
-const recordTextMax = 1<<15 - 1
+// recordStringBytesMax is the maximum length of a string in a record, whose length field is an int16.
+const recordStringBytesMax = 1<<15 - 1
 
 // exceedsUTF16Length reports whether s has more than limit UTF-16 code units.
 func exceedsUTF16Length(s string, limit int) bool {

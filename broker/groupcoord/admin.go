@@ -37,17 +37,17 @@ func (g *Groups) Describe(ctx context.Context, groupID string) (group.Descriptio
 }
 
 func (s *shard) describe(now time.Time, id string, d *group.Description) error {
-	e, err := s.find(now, id)
+	e, err := s.findOrLoadGroup(now, id)
 	if err != nil {
 		return err
 	}
-	defer s.keepOrEvict(e)
+	defer s.rescheduleOrEvictGroup(e)
 	if c, ok := groupAs[classicGroup](e); ok {
 		*d = c.Describe()
 		return nil
 	}
 	if e != nil {
-		return notOfKind(id, group.Classic)
+		return wrongGroupTypeError(id, group.Classic)
 	}
 	if _, err := s.offsetRules(now, id, nil); err != nil {
 		return err
@@ -64,29 +64,29 @@ func (s *shard) reply(tx *coordruntime.Tx, r group.Reply) {
 
 // DescribeConsumer implements broker/api's GroupAdmin.
 func (g *Groups) DescribeConsumer(ctx context.Context, groupID string) (consumer.Description, error) {
-	return describeAs(ctx, g, groupID, group.Consumer, func(c *consumerGroup) consumer.Description { return c.Describe(c.env()) })
+	return describeGroupOfType(ctx, g, groupID, group.Consumer, func(c *consumerGroup) consumer.Description { return c.Describe(c.env()) })
 }
 
-// describeAs describes a group, which must have the group type typ. Errors: ErrGroupIDNotFound.
-func describeAs[G liveGroup, D any](ctx context.Context, g *Groups, id string, typ group.Type, describe func(G) D) (none D, _ error) {
+// describeGroupOfType describes a group, which must have the group type typ. Errors: ErrGroupIDNotFound.
+func describeGroupOfType[G liveGroup, D any](ctx context.Context, g *Groups, id string, typ group.Type, describe func(G) D) (none D, _ error) {
 	if err := checkGroupID(id); err != nil {
 		return none, err
 	}
 	var d D
 	_, err := g.runOnGroup(ctx, id, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.RequestToken) {
-		e, err := s.find(now, id)
+		e, err := s.findOrLoadGroup(now, id)
 		switch live, ok := groupAs[G](e); {
 		case err != nil:
 		case e == nil && typ == group.Share: // an id with only offsets counts as a group of another kind
-			_, _, err = s.findShare(now, id, false)
+			_, _, err = s.findShareGroup(now, id, false)
 		case e == nil:
-			err = notFound(id)
+			err = groupNotFoundError(id)
 		case !ok:
-			err = notOfKind(id, typ)
+			err = wrongGroupTypeError(id, typ)
 		default:
 			d = describe(live)
 		}
-		s.keepOrEvict(e)
+		s.rescheduleOrEvictGroup(e)
 		s.reply(tx, group.Reply{Token: token, Err: err})
 	})
 	if err != nil {
@@ -117,11 +117,11 @@ func (g *Groups) Delete(ctx context.Context, groupID string) error {
 
 // delete deletes one batch of a group's offsets or queues. The last batch also deletes the group.
 func (s *shard) delete(now time.Time, tx *coordruntime.Tx, id string, token group.RequestToken) (more bool, err error) {
-	e, err := s.find(now, id)
+	e, err := s.findOrLoadGroup(now, id)
 	if err != nil {
 		return false, err
 	}
-	defer s.keepOrEvict(e)
+	defer s.rescheduleOrEvictGroup(e)
 	rules, err := s.offsetRules(now, id, e)
 	if err != nil {
 		return false, err
@@ -274,9 +274,9 @@ func storedGroups(r coordruntime.Reader, seen map[string]bool) iter.Seq2[group.L
 	}
 }
 
-// storedIDs yields, once each, the ids of the groups with view entries of one kind, including
+// storedGroupIDs yields, once each, the ids of the groups with view entries of one kind, including
 // those of open transactions.
-func storedIDs(r coordruntime.Reader, view group.ViewKind) iter.Seq2[string, error] {
+func storedGroupIDs(r coordruntime.Reader, view group.ViewKind) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
 		pending := map[string]bool{}
 		for p, err := range r.Pending([]byte{byte(view)}) {

@@ -68,9 +68,9 @@ func (g *Groups) Stats() Stats {
 	return st
 }
 
-// moveGroup moves a group from its old type and state to the new ones in the metrics. The zero
+// updateGroupLabels moves a group from its old type and state to the new ones in the metrics. The zero
 // value means not counted.
-func (c *groupMetrics) moveGroup(at *metricLabels, now metricLabels) {
+func (c *groupMetrics) updateGroupLabels(at *metricLabels, now metricLabels) {
 	if *at == now {
 		return
 	}

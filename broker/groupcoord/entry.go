@@ -23,9 +23,9 @@ type metricLabels struct {
 	state group.State
 }
 
-// find returns a group from memory or from the view. It returns nil for an unknown group,
+// findOrLoadGroup returns a group from memory or from the view. It returns nil for an unknown group,
 // and for an id that has only offsets.
-func (s *shard) find(now time.Time, id string) (*groupEntry, error) {
+func (s *shard) findOrLoadGroup(now time.Time, id string) (*groupEntry, error) {
 	if e := s.groups[id]; e != nil {
 		return e, nil
 	}
@@ -53,7 +53,7 @@ func (s *shard) load(now time.Time, id string) (liveGroup, error) {
 	return nil, nil
 }
 
-// insert keeps a group in memory, until keepOrEvict finds it idle.
+// insert keeps a group in memory, until rescheduleOrEvictGroup finds it idle.
 func (s *shard) insert(id string, g liveGroup) *groupEntry {
 	e := &groupEntry{id: id, group: g, heapIndex: -1}
 	s.groups[id] = e
@@ -68,12 +68,12 @@ func (s *shard) remove(e *groupEntry) {
 	}
 	delete(s.groups, e.id)
 	s.timers.set(e, time.Time{})
-	s.g.counts.moveGroup(&e.counted, metricLabels{})
+	s.g.counts.updateGroupLabels(&e.counted, metricLabels{})
 }
 
-// keepOrEvict runs after each event of a group, and evicts the group from memory if it is
+// rescheduleOrEvictGroup runs after each event of a group, and evicts the group from memory if it is
 // idle. e may be nil.
-func (s *shard) keepOrEvict(e *groupEntry) {
+func (s *shard) rescheduleOrEvictGroup(e *groupEntry) {
 	if e == nil || s.groups[e.id] != e {
 		return
 	}
@@ -83,7 +83,7 @@ func (s *shard) keepOrEvict(e *groupEntry) {
 	}
 	s.timers.set(e, e.group.Deadline())
 	l := e.group.Listing()
-	s.g.counts.moveGroup(&e.counted, metricLabels{l.Type, l.State})
+	s.g.counts.updateGroupLabels(&e.counted, metricLabels{l.Type, l.State})
 }
 
 // groupAs returns the entry's group if e is not nil and the group is a T. It is for requests

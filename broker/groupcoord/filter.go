@@ -7,43 +7,43 @@ import (
 	"strandline/broker/group"
 )
 
-// filterWords sizes the Bloom filter at 16 KiB, which gives about 1% false positives with
+// bloomFilterWords sizes the Bloom filter at 16 KiB, which gives about 1% false positives with
 // 10,000 groups.
-const filterWords = 2048
+const bloomFilterWords = 2048
 
 var filterSeed = maphash.MakeSeed()
 
-// groupFilter is a Bloom filter of the groups that may have records other than offsets, in the
+// groupBloomFilter is a Bloom filter of the groups that may have records other than offsets, in the
 // view or in flight. It saves a view lookup on commits of groups that never had members.
 // All bits of a name are in one word. The zero value is empty. Deleted groups stay in it
 // until a full sweep rebuilds it.
-type groupFilter struct{ words []uint64 }
+type groupBloomFilter struct{ words []uint64 }
 
-func filterBits(id string) (word, bits uint64) {
+func bloomFilterBits(id string) (word, bits uint64) {
 	h := maphash.String(filterSeed, id)
 	bits = 1<<(h&63) | 1<<(h>>6&63) | 1<<(h>>12&63) | 1<<(h>>18&63)
-	return h >> 24 % filterWords, bits
+	return h >> 24 % bloomFilterWords, bits
 }
 
-func (s *groupFilter) add(id string) {
+func (s *groupBloomFilter) add(id string) {
 	if s.words == nil {
-		s.words = make([]uint64, filterWords)
+		s.words = make([]uint64, bloomFilterWords)
 	}
-	word, bits := filterBits(id)
+	word, bits := bloomFilterBits(id)
 	s.words[word] |= bits
 }
 
 // mayContain returns false only if the group is certainly not stored.
-func (s *groupFilter) mayContain(id string) bool {
+func (s *groupBloomFilter) mayContain(id string) bool {
 	if s.words == nil {
 		return false
 	}
-	word, bits := filterBits(id)
+	word, bits := bloomFilterBits(id)
 	return s.words[word]&bits == bits
 }
 
-// addToFilter adds the groups of appended records to the Bloom filter.
-func (s *shard) addToFilter(records []group.Record) {
+// addGroupsToBloomFilter adds the groups of appended records to the Bloom filter.
+func (s *shard) addGroupsToBloomFilter(records []group.Record) {
 	for _, r := range records {
 		if r.Value == nil || group.IsOffsetKey(r.Key) || group.RecordType(binary.BigEndian.Uint16(r.Key)) == group.QueueRecord {
 			continue

@@ -119,7 +119,7 @@ func TestAGroupThatComesDuringAPassIsKnownAfterIt(t *testing.T) {
 }
 
 func TestAFilterFindsWhatWasAdded(t *testing.T) {
-	var s groupFilter
+	var s groupBloomFilter
 	require.False(t, s.mayContain("g"), "nothing was added")
 	const n = 10_000
 	for i := range n {

@@ -114,8 +114,8 @@ func (g *Groups) Close() error {
 	return nil
 }
 
-// env returns the settings and topic metadata for a KIP-848 group.
-func (g *Groups) env(groupID string) consumer.Env {
+// consumerGroupEnv returns the settings and topic metadata for a KIP-848 group.
+func (g *Groups) consumerGroupEnv(groupID string) consumer.Env {
 	topics := g.topics.get()
 	return consumer.Env{Config: g.consumerConfig(topics.img, groupID), Topics: topics}
 }

@@ -396,7 +396,7 @@ func TestTextsThatNoRecordHoldsAreRefused(t *testing.T) {
 		require.ErrorIs(t, err, group.ErrInvalidRequest)
 		_, err = k.groups.ConsumerHeartbeat(ctx, "g", group.ConsumerHeartbeatRequest{SubscribedTopics: []string{long}})
 		require.ErrorIs(t, err, group.ErrInvalidRequest)
-		many := slices.Repeat([]string{"a"}, subscriptionMax/2+1)
+		many := slices.Repeat([]string{"a"}, subscriptionBytesMax/2+1)
 		_, err = k.groups.ConsumerHeartbeat(ctx, "g", group.ConsumerHeartbeatRequest{MemberID: "m", RebalanceTimeout: 1, Owned: []group.TopicPartitions{}, SubscribedTopics: many})
 		require.ErrorIs(t, err, group.ErrInvalidRequest)
 		_, err = k.groups.ConsumerHeartbeat(ctx, "g", group.ConsumerHeartbeatRequest{MemberID: "m", RebalanceTimeout: 1, Owned: []group.TopicPartitions{}, SubscribedTopics: many[1:]})

@@ -59,7 +59,7 @@ func (k groupKind) list(r coordruntime.Reader) iter.Seq2[group.Listing, error] {
 		return listClassic(r)
 	}
 	return func(yield func(group.Listing, error) bool) {
-		for id, err := range storedIDs(r, k.view) {
+		for id, err := range storedGroupIDs(r, k.view) {
 			if !yield(group.Listing{GroupID: id, ProtocolType: k.protocolType, State: group.Empty, Type: k.typ}, err) {
 				return
 			}
@@ -67,14 +67,14 @@ func (k groupKind) list(r coordruntime.Reader) iter.Seq2[group.Listing, error] {
 	}
 }
 
-// readHead returns a group's main metadata record; false if the group is not of this kind.
-func (k groupKind) readHead(r coordruntime.Reader, id string) (coordruntime.Entry, bool, error) {
+// readGroupMetadataRecord returns a group's main metadata record; false if the group is not of this kind.
+func (k groupKind) readGroupMetadataRecord(r coordruntime.Reader, id string) (coordruntime.Entry, bool, error) {
 	return r.Get(group.RecordKey{Type: k.head, Group: id}.ViewKey())
 }
 
 // read returns a group's records; none if the group is not of this kind.
 func (k groupKind) read(r coordruntime.Reader, id string) ([]group.Record, error) {
-	head, ok, err := k.readHead(r, id)
+	head, ok, err := k.readGroupMetadataRecord(r, id)
 	if err != nil || !ok {
 		return nil, err
 	}

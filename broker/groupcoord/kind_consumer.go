@@ -14,18 +14,18 @@ var consumerKind = groupKind{
 	typ: group.Consumer, view: group.ConsumerKind, multiRecord: true,
 	head: group.ConsumerGroupMetadataRecord, member: group.ConsumerMemberMetadataRecord,
 	target: group.ConsumerTargetAssignmentMetadataRecord, load: loadConsumer,
-	protocolType: group.ConsumerProtocol, checkFetch: checkConsumerFetch,
+	protocolType: group.ConsumerProtocol, checkFetch: checkConsumerOffsetFetch,
 }
 
 func loadConsumer(g *Groups, now time.Time, id string, records []group.Record) (liveGroup, error) {
-	c, err := consumer.Load(now, g.env(id).Config, id, records)
+	c, err := consumer.Load(now, g.consumerGroupEnv(id).Config, id, records)
 	if err != nil {
 		return nil, fmt.Errorf("group %q: %w", id, err)
 	}
 	return &consumerGroup{c, g}, nil
 }
 
-func checkConsumerFetch(k groupKind, g *Groups, r coordruntime.Reader, id string, req group.OffsetFetchRequest) error {
+func checkConsumerOffsetFetch(k groupKind, g *Groups, r coordruntime.Reader, id string, req group.OffsetFetchRequest) error {
 	if current, ok, err := r.Get(group.RecordKey{Type: group.ConsumerCurrentAssignmentRecord, Group: id, Member: req.MemberID}.ViewKey()); err != nil {
 		return err
 	} else if ok {
@@ -38,7 +38,7 @@ func checkConsumerFetch(k groupKind, g *Groups, r coordruntime.Reader, id string
 	if err != nil {
 		return err
 	}
-	c, err := consumer.Load(time.Time{}, g.env(id).Config, id, records)
+	c, err := consumer.Load(time.Time{}, g.consumerGroupEnv(id).Config, id, records)
 	if err != nil {
 		return err
 	}
@@ -52,7 +52,7 @@ type consumerGroup struct {
 	groups *Groups
 }
 
-func (c *consumerGroup) env() consumer.Env { return c.groups.env(c.ID()) }
+func (c *consumerGroup) env() consumer.Env { return c.groups.consumerGroupEnv(c.ID()) }
 
 func (c *consumerGroup) Expires() bool { return true }
 
@@ -83,8 +83,8 @@ func (c *consumerGroup) Leave(now time.Time, req group.LeaveRequest) group.Effec
 	return c.Group.Leave(now, c.env(), req)
 }
 
-// downgraded returns the classic group that the last event turned g into, or else g.
-func downgraded(g liveGroup) liveGroup {
+// classicGroupIfDowngraded returns the classic group that the last event turned g into, or else g.
+func classicGroupIfDowngraded(g liveGroup) liveGroup {
 	if c, ok := g.(*consumerGroup); ok && c.DowngradedGroup() != nil {
 		return classicGroup{c.DowngradedGroup()}
 	}

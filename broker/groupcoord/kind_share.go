@@ -85,11 +85,11 @@ func (g *Groups) ShareSettings(groupID string) group.ShareSettings {
 	}
 }
 
-// findShare returns a share group. If the id is unused and create is set, the group is a
+// findShareGroup returns a share group. If the id is unused and create is set, the group is a
 // new one without a record. Errors: ErrGroupIDNotFound. The caller must pass e to apply or
 // refuse.
-func (s *shard) findShare(now time.Time, id string, create bool) (e *groupEntry, c *shareGroup, err error) {
-	if e, err = s.find(now, id); err != nil {
+func (s *shard) findShareGroup(now time.Time, id string, create bool) (e *groupEntry, c *shareGroup, err error) {
+	if e, err = s.findOrLoadGroup(now, id); err != nil {
 		return nil, nil, err
 	}
 	if c, ok := groupAs[*shareGroup](e); ok {
@@ -99,9 +99,9 @@ func (s *shard) findShare(now time.Time, id string, create bool) (e *groupEntry,
 	case err != nil:
 		return e, nil, err
 	case e != nil || has:
-		return e, nil, notOfKind(id, group.Share)
+		return e, nil, wrongGroupTypeError(id, group.Share)
 	case !create:
-		return nil, nil, notFound(id)
+		return nil, nil, groupNotFoundError(id)
 	}
 	c = newShareGroup(s.g, share.New(id))
 	return s.insert(id, c), c, nil
@@ -141,7 +141,7 @@ func checkShareHeartbeat(groupID string, req share.HeartbeatRequest) error {
 // shareHeartbeat handles the heartbeat if first is set, and creates a batch of the queues missing for the member's topics. It
 // reports whether more remain to be created.
 func (s *shard) shareHeartbeat(now time.Time, tx *coordruntime.Tx, id string, req share.HeartbeatRequest, first bool) (more bool) {
-	e, c, err := s.findShare(now, id, first && req.MemberEpoch == group.JoinEpoch)
+	e, c, err := s.findShareGroup(now, id, first && req.MemberEpoch == group.JoinEpoch)
 	if err != nil {
 		s.refuse(tx, e, req.Token, err)
 		return false
@@ -171,5 +171,5 @@ func (g *Groups) warnOfClampedSettings(id string) {
 
 // DescribeShare implements broker/api's ShareGroups.
 func (g *Groups) DescribeShare(ctx context.Context, groupID string) (share.Description, error) {
-	return describeAs(ctx, g, groupID, group.Share, func(c *shareGroup) share.Description { return c.Describe(g.topics.get()) })
+	return describeGroupOfType(ctx, g, groupID, group.Share, func(c *shareGroup) share.Description { return c.Describe(g.topics.get()) })
 }

@@ -18,7 +18,7 @@ var streamsKind = groupKind{
 	typ: group.Streams, view: group.StreamsKind, multiRecord: true,
 	head: group.StreamsGroupMetadataRecord, member: group.StreamsMemberMetadataRecord,
 	target: group.StreamsTargetAssignmentMetadataRecord, load: loadStreams,
-	protocolType: streams.ProtocolType, checkFetch: checkStreamsFetch,
+	protocolType: streams.ProtocolType, checkFetch: checkStreamsOffsetFetch,
 }
 
 func loadStreams(g *Groups, now time.Time, id string, records []group.Record) (liveGroup, error) {
@@ -29,7 +29,7 @@ func loadStreams(g *Groups, now time.Time, id string, records []group.Record) (l
 	return &streamsGroup{s, g}, nil
 }
 
-func checkStreamsFetch(_ groupKind, _ *Groups, r coordruntime.Reader, id string, req group.OffsetFetchRequest) error {
+func checkStreamsOffsetFetch(_ groupKind, _ *Groups, r coordruntime.Reader, id string, req group.OffsetFetchRequest) error {
 	current, ok, err := r.Get(group.RecordKey{Type: group.StreamsCurrentAssignmentRecord, Group: id, Member: req.MemberID}.ViewKey())
 	if err != nil {
 		return err
@@ -88,7 +88,7 @@ func (g *Groups) StreamsHeartbeat(ctx context.Context, groupID string, req strea
 	}
 	var resp streams.Response
 	_, err := g.runOnGroup(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.RequestToken) {
-		e, err := s.find(now, groupID)
+		e, err := s.findOrLoadGroup(now, groupID)
 		var fx group.Effects
 		if err == nil {
 			e, resp, fx, err = s.streamsHeartbeat(now, groupID, e, req)
@@ -114,11 +114,11 @@ func (s *shard) streamsHeartbeat(now time.Time, id string, old *groupEntry, req 
 	switch joins := req.MemberEpoch == group.JoinEpoch; {
 	case exists:
 	case old == nil && !joins:
-		return nil, resp, fx, notFound(id)
+		return nil, resp, fx, groupNotFoundError(id)
 	case old == nil, joins && isClassic && old.group.CheckDelete() == nil:
 		g = &streamsGroup{streams.New(id), s.g}
 	default:
-		return old, resp, fx, fmt.Errorf("%w To switch an application from group.protocol=classic, stop all its instances first and wait until its group is Empty", notOfKind(id, group.Streams))
+		return old, resp, fx, fmt.Errorf("%w To switch an application from group.protocol=classic, stop all its instances first and wait until its group is Empty", wrongGroupTypeError(id, group.Streams))
 	}
 	if g.Empty() && req.MemberEpoch == group.JoinEpoch {
 		s.g.warnOfClampedSettings(id)
@@ -139,5 +139,5 @@ func (s *shard) streamsHeartbeat(now time.Time, id string, old *groupEntry, req 
 
 // DescribeStreams implements broker/api's GroupAdmin.
 func (g *Groups) DescribeStreams(ctx context.Context, groupID string) (streams.Description, error) {
-	return describeAs(ctx, g, groupID, group.Streams, func(c *streamsGroup) streams.Description { return c.Describe(g.topics.get()) })
+	return describeGroupOfType(ctx, g, groupID, group.Streams, func(c *streamsGroup) streams.Description { return c.Describe(g.topics.get()) })
 }

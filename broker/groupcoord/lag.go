@@ -56,7 +56,7 @@ func (g *Groups) Offsets(ctx context.Context, limit int) (offsets []GroupOffset,
 	for _, p := range loaded {
 		c.read(p, func(r coordruntime.Reader) error {
 			for _, kind := range []group.ViewKind{group.OffsetKind, group.ShareKind} {
-				for id, err := range storedIDs(r, kind) {
+				for id, err := range storedGroupIDs(r, kind) {
 					if err == nil && !c.seen[id] {
 						err = c.addGroup(r, id, false)
 					}

@@ -27,18 +27,18 @@ func checkStringLengths(texts ...string) error {
 	return nil
 }
 
-// subscriptionMax bounds the encoded size of a member's subscribed topic names. More would
+// subscriptionBytesMax bounds the encoded size of a member's subscribed topic names. More would
 // not fit the default max.message.bytes, and finding that out on the shard would delay
 // other groups.
-const subscriptionMax = 1 << 20
+const subscriptionBytesMax = 1 << 20
 
 func checkSubscription(names []string) error {
 	bytes := 0
 	for _, name := range names {
 		bytes += 1 + len(name)
 	}
-	if bytes > subscriptionMax {
-		return fmt.Errorf("%w: a subscription of %d bytes, at most %d", group.ErrInvalidRequest, bytes, subscriptionMax)
+	if bytes > subscriptionBytesMax {
+		return fmt.Errorf("%w: a subscription of %d bytes, at most %d", group.ErrInvalidRequest, bytes, subscriptionBytesMax)
 	}
 	return nil
 }
@@ -85,14 +85,14 @@ func (g *Groups) Join(ctx context.Context, groupID string, req group.JoinRequest
 }
 
 func (s *shard) join(now time.Time, tx *coordruntime.Tx, id string, req group.JoinRequest) {
-	e, err := s.find(now, id)
+	e, err := s.findOrLoadGroup(now, id)
 	c, takesJoins := groupAs[classicProtocol](e)
 	_, isConsumer := groupAs[*consumerGroup](e)
 	_, isStreams := groupAs[*streamsGroup](e)
 	switch {
 	case err != nil:
 	case e == nil, (isConsumer || isStreams) && e.group.Idle():
-		err = s.joinFirst(now, tx, id, e, req)
+		err = s.createClassicGroupAndJoin(now, tx, id, e, req)
 	case takesJoins:
 		s.apply(tx, e, c.Join(now, req))
 	default:
@@ -103,8 +103,8 @@ func (s *shard) join(now time.Time, tx *coordruntime.Tx, id string, req group.Jo
 	}
 }
 
-// joinFirst creates a classic group for its first join. old is nil, or an empty group that it replaces.
-func (s *shard) joinFirst(now time.Time, tx *coordruntime.Tx, id string, old *groupEntry, req group.JoinRequest) (err error) {
+// createClassicGroupAndJoin creates a classic group for its first join. old is nil, or an empty group that it replaces.
+func (s *shard) createClassicGroupAndJoin(now time.Time, tx *coordruntime.Tx, id string, old *groupEntry, req group.JoinRequest) (err error) {
 	if req.MemberID != "" {
 		return group.ErrUnknownMember
 	}
@@ -124,7 +124,7 @@ func (s *shard) joinFirst(now time.Time, tx *coordruntime.Tx, id string, old *gr
 // refuse answers a request with an error. e is the request's group, or nil.
 func (s *shard) refuse(tx *coordruntime.Tx, e *groupEntry, token group.RequestToken, err error) {
 	s.reply(tx, group.Reply{Token: token, Err: err})
-	s.keepOrEvict(e)
+	s.rescheduleOrEvictGroup(e)
 }
 
 // Sync implements broker/api's Groups.
@@ -144,7 +144,7 @@ func (g *Groups) Sync(ctx context.Context, groupID string, req group.SyncRequest
 
 // runMemberEvent runs an event for a client that claims to be a member of the group.
 func (s *shard) runMemberEvent(now time.Time, tx *coordruntime.Tx, id string, token group.RequestToken, run func(classicProtocol) group.Effects) {
-	e, err := s.find(now, id)
+	e, err := s.findOrLoadGroup(now, id)
 	if c, ok := groupAs[classicProtocol](e); ok && !c.Idle() {
 		s.apply(tx, e, run(c))
 		return
@@ -171,7 +171,7 @@ func (g *Groups) Leave(ctx context.Context, groupID string, req group.LeaveReque
 	}
 	r, err := g.runOnGroup(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.RequestToken) {
 		req.Token = token
-		e, err := s.find(now, groupID)
+		e, err := s.findOrLoadGroup(now, groupID)
 		if c, ok := groupAs[classicProtocol](e); ok {
 			s.apply(tx, e, c.Leave(now, req))
 			return
@@ -220,7 +220,7 @@ func heartbeatStrings(req group.ConsumerHeartbeatRequest) []string {
 }
 
 func (s *shard) consumerHeartbeat(now time.Time, tx *coordruntime.Tx, id string, req group.ConsumerHeartbeatRequest) {
-	e, err := s.find(now, id)
+	e, err := s.findOrLoadGroup(now, id)
 	if err != nil {
 		s.reply(tx, group.Reply{Token: req.Token, Err: err})
 		return
@@ -233,16 +233,16 @@ func (s *shard) consumerHeartbeat(now time.Time, tx *coordruntime.Tx, id string,
 	case *consumerGroup:
 		fx := c.Group.Heartbeat(now, c.env(), req)
 		if isNew && req.MemberEpoch != group.JoinEpoch && len(fx.Replies) > 0 && errors.Is(fx.Replies[0].Err, group.ErrUnknownMember) {
-			fx.Replies[0].Err = notFound(id)
+			fx.Replies[0].Err = groupNotFoundError(id)
 		}
 		s.apply(tx, e, fx)
 	case classicGroup:
-		to, fx := consumer.Upgrade(now, s.g.env(id), c.Group, req)
+		to, fx := consumer.Upgrade(now, s.g.consumerGroupEnv(id), c.Group, req)
 		if to != nil {
 			e.group = &consumerGroup{to, s.g}
 		}
 		s.apply(tx, e, fx)
 	default:
-		s.refuse(tx, e, req.Token, notOfKind(id, group.Consumer))
+		s.refuse(tx, e, req.Token, wrongGroupTypeError(id, group.Consumer))
 	}
 }

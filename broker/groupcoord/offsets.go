@@ -17,8 +17,8 @@ import (
 // request's size, because each partition's key repeats the group id and topic name.
 const keyBytesMax = 16 << 20
 
-// checkKeys returns an error that wraps refusal if the partitions' keys exceed keyBytesMax.
-func checkKeys[P any](groupID string, partitions []P, topic func(P) string, refusal error) error {
+// checkOffsetKeyBytes returns an error that wraps refusal if the partitions' keys exceed keyBytesMax.
+func checkOffsetKeyBytes[P any](groupID string, partitions []P, topic func(P) string, refusal error) error {
 	bytes := 0
 	for _, p := range partitions {
 		if bytes += len(groupID) + len(topic(p)); bytes > keyBytesMax {
@@ -47,9 +47,9 @@ func (g *Groups) Commit(ctx context.Context, groupID string, req group.CommitReq
 // commit validates and encodes a group's offsets. The returned entry is nil for an id that has only offsets.
 func (s *shard) commit(now time.Time, id string, req group.CommitRequest) (*groupEntry, group.Effects) {
 	var e *groupEntry
-	err := checkKeys(id, req.Partitions, func(p group.CommitPartition) string { return p.Topic }, group.ErrInvalidCommitOffsetSize)
+	err := checkOffsetKeyBytes(id, req.Partitions, func(p group.CommitPartition) string { return p.Topic }, group.ErrInvalidCommitOffsetSize)
 	if err == nil {
-		e, err = s.find(now, id)
+		e, err = s.findOrLoadGroup(now, id)
 	}
 	switch {
 	case err != nil:
@@ -73,23 +73,23 @@ func (s *shard) missingGroupError(id string) error {
 	case has:
 		return group.ErrUnknownMember
 	}
-	return notFound(id)
+	return groupNotFoundError(id)
 }
 
 // FetchOffsets implements broker/api's Groups. It reads the view, which holds all
 // acknowledged commits, and does not wait for the shard. The group id may be "".
 func (g *Groups) FetchOffsets(_ context.Context, groupID string, req group.OffsetFetchRequest) (group.OffsetFetchResponse, error) {
 	p, err := g.partition(groupID)
-	if err := cmp.Or(err, checkKeys(groupID, req.Partitions, func(p group.FetchPartition) string { return p.Topic }, group.ErrInvalidRequest)); err != nil {
+	if err := cmp.Or(err, checkOffsetKeyBytes(groupID, req.Partitions, func(p group.FetchPartition) string { return p.Topic }, group.ErrInvalidRequest)); err != nil {
 		return group.OffsetFetchResponse{}, err
 	}
-	if awaitsRestore(g.cfg.Watch.Image(), req) {
+	if offsetsAwaitRestore(g.cfg.Watch.Image(), req) {
 		return group.OffsetFetchResponse{}, group.ErrCoordinatorLoading
 	}
 	var resp group.OffsetFetchResponse
 	refused := error(nil)
 	err = g.runtime.Read(p, func(r coordruntime.Reader) error {
-		if refused = g.checkFetch(r, groupID, req); refused != nil {
+		if refused = g.checkOffsetFetch(r, groupID, req); refused != nil {
 			return nil
 		}
 		unstable := map[group.PartitionName]bool{}
@@ -114,8 +114,8 @@ func (g *Groups) FetchOffsets(_ context.Context, groupID string, req group.Offse
 	return resp, nil
 }
 
-// checkFetch reports whether a member may read its group's offsets.
-func (g *Groups) checkFetch(r coordruntime.Reader, id string, req group.OffsetFetchRequest) error {
+// checkOffsetFetch reports whether a member may read its group's offsets.
+func (g *Groups) checkOffsetFetch(r coordruntime.Reader, id string, req group.OffsetFetchRequest) error {
 	if req.MemberID == "" && req.MemberEpoch < 0 {
 		return nil
 	}
@@ -123,7 +123,7 @@ func (g *Groups) checkFetch(r coordruntime.Reader, id string, req group.OffsetFe
 		if k.checkFetch == nil {
 			continue
 		}
-		_, ok, err := k.readHead(r, id)
+		_, ok, err := k.readGroupMetadataRecord(r, id)
 		if err == nil && ok {
 			err = k.checkFetch(k, g, r, id, req)
 		}
@@ -220,7 +220,7 @@ func storedOffset(e coordruntime.Entry) (group.StoredOffset, error) {
 
 // DeleteOffsets implements broker/api's GroupAdmin.
 func (g *Groups) DeleteOffsets(ctx context.Context, groupID string, req group.OffsetDeleteRequest) (group.OffsetDeleteResponse, error) {
-	if err := cmp.Or(checkGroupID(groupID), checkKeys(groupID, req.Partitions, func(p group.PartitionName) string { return p.Topic }, group.ErrInvalidRequest)); err != nil {
+	if err := cmp.Or(checkGroupID(groupID), checkOffsetKeyBytes(groupID, req.Partitions, func(p group.PartitionName) string { return p.Topic }, group.ErrInvalidRequest)); err != nil {
 		return group.OffsetDeleteResponse{}, err
 	}
 	r, err := g.runOnGroup(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.RequestToken) {
@@ -236,7 +236,7 @@ func (g *Groups) DeleteOffsets(ctx context.Context, groupID string, req group.Of
 }
 
 func (s *shard) deleteOffsets(now time.Time, tx *coordruntime.Tx, id string, req group.OffsetDeleteRequest) error {
-	e, err := s.find(now, id)
+	e, err := s.findOrLoadGroup(now, id)
 	if err != nil {
 		return err
 	}
@@ -270,7 +270,7 @@ func (s *shard) offsetRules(now time.Time, id string, e *groupEntry) (group.Offs
 	case err != nil:
 		return nil, err
 	case !has:
-		return nil, notFound(id)
+		return nil, groupNotFoundError(id)
 	}
 	return s.g.newSimpleGroup(now, id), nil
 }

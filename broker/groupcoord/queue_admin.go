@@ -68,17 +68,17 @@ func (g *Groups) AllQueues(partition int32, fn func(group.StoredQueue)) error {
 // reset or truncated. It is for one reader, which misses partitions if it falls far behind.
 func (g *Groups) NewQueues() <-chan int32 { return g.newQueues }
 
-// runInBatches runs step on a share group until it reports that nothing is left. Each step is
+// updateShareGroupInBatches runs step on a share group until it reports that nothing is left. Each step is
 // one batch, so a failure leaves the earlier ones done. With create, an unused id becomes
 // an empty group.
-func (g *Groups) runInBatches(ctx context.Context, groupID string, create bool, step func(*shard, *shareGroup, *group.Effects) (more bool, err error)) error {
+func (g *Groups) updateShareGroupInBatches(ctx context.Context, groupID string, create bool, step func(*shard, *shareGroup, *group.Effects) (more bool, err error)) error {
 	if err := checkGroupID(groupID); err != nil {
 		return err
 	}
 	for {
 		more := false
 		_, err := g.runOnGroup(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.RequestToken) {
-			e, c, err := s.findShare(now, groupID, create)
+			e, c, err := s.findShareGroup(now, groupID, create)
 			fx := group.Effects{Replies: []group.Reply{{Token: token}}}
 			if err == nil {
 				more, err = step(s, c, &fx)
@@ -101,7 +101,7 @@ func (g *Groups) runInBatches(ctx context.Context, groupID string, create bool, 
 // putQueues stores queues with new state epochs, creating the group if needed. With reset, the group must be empty and existing
 // queues are replaced. Without it, existing queues are kept.
 func (g *Groups) putQueues(ctx context.Context, groupID string, queues []group.StoredQueue, reset bool) error {
-	return g.runInBatches(ctx, groupID, true, func(s *shard, c *shareGroup, fx *group.Effects) (bool, error) {
+	return g.updateShareGroupInBatches(ctx, groupID, true, func(s *shard, c *shareGroup, fx *group.Effects) (bool, error) {
 		if reset && !c.Empty() {
 			return false, group.ErrNonEmptyGroup
 		}
@@ -135,7 +135,7 @@ func (g *Groups) putQueues(ctx context.Context, groupID string, queues []group.S
 
 // ResetQueues implements broker/api's ShareGroups.
 func (g *Groups) ResetQueues(ctx context.Context, groupID string, queues []group.StoredQueue) error {
-	if err := checkKeys(groupID, queues, func(group.StoredQueue) string { return "" }, group.ErrInvalidRequest); err != nil {
+	if err := checkOffsetKeyBytes(groupID, queues, func(group.StoredQueue) string { return "" }, group.ErrInvalidRequest); err != nil {
 		return err
 	}
 	return g.putQueues(ctx, groupID, queues, true)
@@ -155,7 +155,7 @@ func (g *Groups) RestoreQueues(ctx context.Context, groupID string, queues []gro
 // DeleteQueues implements broker/api's ShareGroups.
 func (g *Groups) DeleteQueues(ctx context.Context, groupID string, topics map[cluster.TopicID]bool) (map[cluster.TopicID]bool, error) {
 	had := map[cluster.TopicID]bool{}
-	err := g.runInBatches(ctx, groupID, false, func(s *shard, c *shareGroup, fx *group.Effects) (bool, error) {
+	err := g.updateShareGroupInBatches(ctx, groupID, false, func(s *shard, c *shareGroup, fx *group.Effects) (bool, error) {
 		if err := c.CheckDelete(); err != nil {
 			return false, err
 		}

@@ -19,8 +19,8 @@ import (
 // that they fit one batch beside its other records.
 const queueBytesMax = 256 << 10
 
-// savesPerLoad is added to a queue's save sequence on each load, so that all saves still in flight become stale.
-const savesPerLoad = 1 << 32
+// sequenceIncrementPerLoad is added to a queue's save sequence on each load, so that all saves still in flight become stale.
+const sequenceIncrementPerLoad = 1 << 32
 
 func queueRecord(k group.QueueKey, q group.Queue) group.Record {
 	return group.Record{Key: k.RecordKey().Append(nil), Value: q.Append(nil)}
@@ -127,7 +127,7 @@ func (g *Groups) LoadQueue(ctx context.Context, req group.LoadQueueRequest) (gro
 		case req.CheckStateEpoch != 0:
 			return false, group.ErrQueueFenced
 		}
-		q.LeaderEpoch, q.Sequence = req.LeaderEpoch, q.Sequence+savesPerLoad
+		q.LeaderEpoch, q.Sequence = req.LeaderEpoch, q.Sequence+sequenceIncrementPerLoad
 		return true, nil
 	})
 }
@@ -199,7 +199,7 @@ func (s *shard) sweepQueues(tx *coordruntime.Tx) (done bool, err error) {
 		if err != nil {
 			return false, err
 		}
-		if n++; n > sweepEntries || bytes >= queueBytesMax {
+		if n++; n > sweepStepEntriesMax || bytes >= queueBytesMax {
 			w.cursor, done = append(w.cursor[:0], e.ViewKey...), false
 			break
 		}

@@ -15,7 +15,7 @@ import (
 // Restore commits the given offsets for partitions in which the group has none, even if the group has members.
 func (g *Groups) Restore(ctx context.Context, groupID string, offsets []group.CommitPartition) error {
 	r, err := g.runOnGroup(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.RequestToken) {
-		e, err := s.find(now, groupID)
+		e, err := s.findOrLoadGroup(now, groupID)
 		req := group.CommitRequest{Token: token, Generation: -1, Retention: -1}
 		for _, o := range offsets {
 			_, has, readErr := s.reader.Get(group.OffsetKey(groupID, o.Topic, o.Partition).ViewKey())
@@ -37,9 +37,9 @@ func (g *Groups) Restore(ctx context.Context, groupID string, offsets []group.Co
 	return err
 }
 
-// awaitsRestore reports whether req asks for offsets that a cluster recovery may still restore. Answering that there are none
+// offsetsAwaitRestore reports whether req asks for offsets that a cluster recovery may still restore. Answering that there are none
 // would make the consumer fall back to auto.offset.reset.
-func awaitsRestore(img *image.Image, req group.OffsetFetchRequest) bool {
+func offsetsAwaitRestore(img *image.Image, req group.OffsetFetchRequest) bool {
 	return img.Recovering() || slices.ContainsFunc(req.Partitions, func(p group.FetchPartition) bool {
 		t, ok := img.Topic(p.Topic)
 		return ok && t.Hold == cluster.HoldOffline

@@ -22,7 +22,7 @@ type shard struct {
 	partition int32
 	reader    coordruntime.Reader
 	groups    map[string]*groupEntry
-	stored    groupFilter
+	stored    groupBloomFilter
 	timers    timerHeap
 	waiting   map[group.RequestToken]*pendingCall
 	token     group.RequestToken // the last request token issued
@@ -64,7 +64,7 @@ func (s *shard) beginEvent(now time.Time) {
 func (s *shard) Load(now time.Time, r coordruntime.Reader) error {
 	s.reader, s.now = r, now
 	for _, k := range groupKinds {
-		if err := s.loadKind(now, k); err != nil {
+		if err := s.loadGroupsOfKind(now, k); err != nil {
 			return err
 		}
 	}
@@ -72,7 +72,7 @@ func (s *shard) Load(now time.Time, r coordruntime.Reader) error {
 	return nil
 }
 
-func (s *shard) loadKind(now time.Time, of groupKind) error {
+func (s *shard) loadGroupsOfKind(now time.Time, of groupKind) error {
 	id, members := "", false
 	var records []group.Record
 	flush := func() {
@@ -82,7 +82,7 @@ func (s *shard) loadKind(now time.Time, of groupKind) error {
 		if g, err := of.load(s.g, now, id, records); err != nil {
 			s.logLoadFailure(id, err)
 		} else if !g.Idle() {
-			s.keepOrEvict(s.insert(id, g))
+			s.rescheduleOrEvictGroup(s.insert(id, g))
 		}
 	}
 	for r, err := range s.reader.Scan([]byte{byte(of.view)}) {
@@ -154,15 +154,15 @@ func recordBytes(records []group.Record) int {
 
 // apply appends a group event's records, and sends its replies once they are committed (G2, G3).
 func (s *shard) apply(tx *coordruntime.Tx, e *groupEntry, fx group.Effects) {
-	e.group = downgraded(e.group)
+	e.group = classicGroupIfDowngraded(e.group)
 	s.append(tx, fx, func(err error) { s.reloadAfterFailure(e, err) })
-	s.keepOrEvict(e)
+	s.rescheduleOrEvictGroup(e)
 }
 
 // applyOffsets is like apply for effects that change only offsets, so a failed append does not reload the group.
 func (s *shard) applyOffsets(tx *coordruntime.Tx, e *groupEntry, fx group.Effects) {
 	s.append(tx, fx, func(error) {})
-	s.keepOrEvict(e)
+	s.rescheduleOrEvictGroup(e)
 }
 
 func (s *shard) append(tx *coordruntime.Tx, fx group.Effects, failed func(error)) {
@@ -172,7 +172,7 @@ func (s *shard) append(tx *coordruntime.Tx, fx group.Effects, failed func(error)
 	for _, r := range fx.Records {
 		tx.Append(coordruntime.Record{Key: r.Key, Value: r.Value})
 	}
-	s.addToFilter(fx.Records)
+	s.addGroupsToBloomFilter(fx.Records)
 	records, replies, newQueues := len(fx.Records) > 0, fx.Replies, s.newQueues
 	s.newQueues = false
 	s.g.counts.countRebalances(fx.Records)
@@ -229,7 +229,7 @@ func (s *shard) reloadAfterFailure(e *groupEntry, err error) {
 	case lerr != nil:
 		s.logLoadFailure(e.id, lerr)
 	case again != nil:
-		s.keepOrEvict(s.insert(e.id, again))
+		s.rescheduleOrEvictGroup(s.insert(e.id, again))
 	}
 }
 
@@ -244,14 +244,14 @@ func (s *shard) Unload(err error) {
 	s.g.counts.removeShard(s)
 }
 
-// notFound returns the error for a missing group.
-func notFound(id string) error {
+// groupNotFoundError returns the error for a missing group.
+func groupNotFoundError(id string) error {
 	//lint:ignore ST1005 Kafka's sentence
 	return fmt.Errorf("%w: Group %s not found.", group.ErrGroupIDNotFound, id)
 }
 
-// notOfKind returns the error for a group of another kind.
-func notOfKind(id string, want group.Type) error {
+// wrongGroupTypeError returns the error for a group of another kind.
+func wrongGroupTypeError(id string, want group.Type) error {
 	//lint:ignore ST1005 Kafka's sentence
 	return fmt.Errorf("%w: Group %s is not a %s group.", group.ErrGroupIDNotFound, id, want)
 }

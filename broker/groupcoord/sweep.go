@@ -12,9 +12,9 @@ import (
 // Limits of one sweep step, besides deleteBytesMax, and the pause between steps that lets
 // requests run.
 const (
-	sweepEntries = 2048
-	sweepRecords = 512
-	sweepPause   = 5 * time.Millisecond
+	sweepStepEntriesMax = 2048
+	sweepStepRecordsMax = 512
+	sweepPause          = 5 * time.Millisecond
 	// firstSweepDelay delays a new shard's first sweep, so that members are served first.
 	firstSweepDelay = 30 * time.Second
 	// deletedTopicsMax bounds the remembered names of deleted topics. They are needed for offsets
@@ -37,7 +37,7 @@ type sweep struct {
 	deleted map[string]time.Time
 	seen    int64 // the last seen value of Groups.topicDeletions
 	tally   sweepCounts
-	stored  groupFilter // the new Bloom filter, filled as the sweep proceeds
+	stored  groupBloomFilter // the new Bloom filter, filled as the sweep proceeds
 
 	// State of the group at the cursor.
 	groupID string
@@ -139,7 +139,7 @@ func (s *shard) sweepStep(now time.Time, tx *coordruntime.Tx) {
 		w.phase++
 	} else {
 		s.g.counts.setSweepCounts(s, w.tally)
-		s.stored, w.stored = w.stored, groupFilter{}
+		s.stored, w.stored = w.stored, groupBloomFilter{}
 		if !w.began.Before(w.expiry) {
 			w.expiry = w.began.Add(s.g.cfg.Groups.OffsetsRetentionCheck)
 		}
@@ -162,7 +162,7 @@ func (s *shard) sweepOffsets(now time.Time, tx *coordruntime.Tx) (done bool, err
 		if err != nil {
 			return false, err
 		}
-		if n++; n > sweepEntries || len(drop) >= sweepRecords || bytes >= deleteBytesMax {
+		if n++; n > sweepStepEntriesMax || len(drop) >= sweepStepRecordsMax || bytes >= deleteBytesMax {
 			w.cursor = append(w.cursor[:0], e.ViewKey...)
 			s.dropOffsets(tx, drop)
 			return false, nil
@@ -248,7 +248,7 @@ func (s *shard) sweepGroups(now time.Time, tx *coordruntime.Tx, l groupKind) (do
 		if err != nil {
 			return false, err
 		}
-		if n++; n > sweepEntries || bytesOut > tickBytesMax {
+		if n++; n > sweepStepEntriesMax || bytesOut > tickBytesMax {
 			w.cursor = append(w.cursor[:0], r.ViewKey...)
 			return false, nil
 		}

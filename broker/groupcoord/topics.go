@@ -54,16 +54,16 @@ type imageTopics struct {
 var _ consumer.Topics = (*imageTopics)(nil)
 
 func newTopics(img *image.Image) *imageTopics {
-	return &imageTopics{img: img, version: int64(img.Index()), created: int64(img.Index()), racks: anyRack(img)}
+	return &imageTopics{img: img, version: int64(img.Index()), created: int64(img.Index()), racks: anyBrokerHasRack(img)}
 }
 
-func anyRack(img *image.Image) bool {
+func anyBrokerHasRack(img *image.Image) bool {
 	return slices.ContainsFunc(img.Brokers(), func(b *image.Broker) bool { return b.Rack != "" })
 }
 
 // next returns the topics of img, given the delta d from the previous image.
 func (t *imageTopics) next(img *image.Image, d *image.Delta) *imageTopics {
-	n := &imageTopics{img: img, version: t.version, created: t.created, racks: anyRack(img)}
+	n := &imageTopics{img: img, version: t.version, created: t.created, racks: anyBrokerHasRack(img)}
 	if img.Access().ACLs != t.img.Access().ACLs { // expressions may match other topics now
 		n.created, n.version = int64(img.Index()), int64(img.Index())
 	}

@@ -13,9 +13,9 @@ import (
 	"strandline/broker/txnroute"
 )
 
-// verificationsMax bounds the attempts to verify a transactional commit. Verification is repeated if a transaction marker
+// txnVerificationAttemptsMax bounds the attempts to verify a transactional commit. Verification is repeated if a transaction marker
 // arrives between it and the append.
-const verificationsMax = 3
+const txnVerificationAttemptsMax = 3
 
 // CommitInTransaction implements broker/api's Groups.
 func (g *Groups) CommitInTransaction(ctx context.Context, groupID string, t group.Transaction, req group.CommitRequest) (group.CommitResponse, error) {
@@ -27,8 +27,8 @@ func (g *Groups) CommitInTransaction(ctx context.Context, groupID string, t grou
 		return group.CommitResponse{}, err
 	}
 	req.Transactional = true
-	for range verificationsMax {
-		producer, err := g.verify(ctx, p, t)
+	for range txnVerificationAttemptsMax {
+		producer, err := g.verifyTransaction(ctx, p, t)
 		if err != nil {
 			return group.CommitResponse{}, err
 		}
@@ -50,8 +50,8 @@ func (g *Groups) CommitInTransaction(ctx context.Context, groupID string, t grou
 	return group.CommitResponse{}, group.ErrCoordinatorLoading
 }
 
-// verify asks the transaction coordinator to confirm that partition p is in the transaction and will get its marker (G5).
-func (g *Groups) verify(ctx context.Context, p int32, t group.Transaction) (coordruntime.Producer, error) {
+// verifyTransaction asks the transaction coordinator to confirm that partition p is in the transaction and will get its marker (G5).
+func (g *Groups) verifyTransaction(ctx context.Context, p int32, t group.Transaction) (coordruntime.Producer, error) {
 	producer := coordruntime.Producer{ID: t.ProducerID, Epoch: t.ProducerEpoch}
 	if _, started := g.cfg.Watch.Image().Transactions(); !started {
 		return producer, fmt.Errorf("%w: no transactional id exists yet", group.ErrCoordinatorNotAvailable)

@@ -26,7 +26,7 @@ const (
 func HandOver(ctx context.Context, cfg HandoverConfig, t *WriteGate, lease Lease) {
 	resume := t.pause()
 	drainAppends(ctx, cfg, t)
-	err := resign(ctx, cfg, lease)
+	err := resignLeaderships(ctx, cfg, lease)
 	spreading, cancel := context.WithTimeout(ctx, propagationTimeout)
 	defer cancel()
 	cfg.Metadata.AwaitImagePropagation(spreading)
@@ -37,7 +37,7 @@ func HandOver(ctx context.Context, cfg HandoverConfig, t *WriteGate, lease Lease
 	}
 	cfg.Metadata.HandOver(ctx)
 	if slices.ContainsFunc(cfg.Metadata.Image().Brokers(), (*image.Broker).Active) {
-		t.awaitSilence(ctx)
+		t.awaitClientsIdle(ctx)
 	}
 }
 
@@ -63,8 +63,8 @@ func drainAppends(ctx context.Context, cfg HandoverConfig, t *WriteGate) {
 	}
 }
 
-// resign asks the controller to move the leaders away.
-func resign(ctx context.Context, cfg HandoverConfig, lease Lease) error {
+// resignLeaderships asks the controller to move the leaders away.
+func resignLeaderships(ctx context.Context, cfg HandoverConfig, lease Lease) error {
 	ctx, cancel := context.WithTimeout(ctx, resignTimeout)
 	defer cancel()
 	go func() {

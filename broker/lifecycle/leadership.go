@@ -83,12 +83,12 @@ func (s *Leadership) Ready() (bool, []string) {
 			return false, []string{"broker: cut off from the controller and the other replicas, which may have taken over its partitions"}
 		}
 	}
-	return s.inSync()
+	return s.checkReplicasInSync()
 }
 
-// inSync is the readiness check that this broker's replicas have rejoined their ISRs, which a rolling restart waits for. It
+// checkReplicasInSync is the readiness check that this broker's replicas have rejoined their ISRs, which a rolling restart waits for. It
 // ignores replicas that are leaderless, offline or still being added, since waiting would not help them.
-func (s *Leadership) inSync() (bool, []string) {
+func (s *Leadership) checkReplicasInSync() (bool, []string) {
 	if s.rejoined.Load() {
 		return true, nil
 	}

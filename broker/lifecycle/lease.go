@@ -20,10 +20,10 @@ type lease struct {
 	noTakeoverUntil map[cluster.BrokerID]time.Time
 }
 
-// extendedByWitnesses returns a copy of the lease, extended by the result of a Cluster.LeaseWitnesses call made at time asked.
+// extendedByPeerConfirmations returns a copy of the lease, extended by the result of a Cluster.LeaseWitnesses call made at time asked.
 // This is safe because a future controller grants at least half a session. A broker that went down while it could have been
 // leader does not extend the lease, because it may have accepted records.
-func (s lease) extendedByWitnesses(asked time.Time, vouching []cluster.BrokerID, down map[cluster.BrokerID]time.Time) *lease {
+func (s lease) extendedByPeerConfirmations(asked time.Time, vouching []cluster.BrokerID, down map[cluster.BrokerID]time.Time) *lease {
 	next := map[cluster.BrokerID]time.Time{}
 	maps.Copy(next, s.noTakeoverUntil)
 	for _, id := range vouching {
@@ -38,8 +38,8 @@ func (s lease) extendedByWitnesses(asked time.Time, vouching []cluster.BrokerID,
 	return &s
 }
 
-// covers reports whether no other replica can have become p's leader unnoticed by self.
-func (s lease) covers(img *image.Image, p *image.Partition, self cluster.BrokerID, now time.Time) bool {
+// rulesOutLeaderChange reports whether no other replica can have become p's leader unnoticed by self.
+func (s lease) rulesOutLeaderChange(img *image.Image, p *image.Partition, self cluster.BrokerID, now time.Time) bool {
 	return now.Before(s.until) || !slices.ContainsFunc(p.Replicas, func(id cluster.BrokerID) bool {
 		b, ok := img.Broker(id)
 		electable := ok && !b.Fenced || slices.Contains(p.ISR, id) || slices.Contains(p.ELR, id)
@@ -53,22 +53,22 @@ func (l *Lifecycle) Leads(tp cluster.TopicPartition) bool {
 	s := l.lease.Load() // load the lease first, so that the image is at least as new
 	img := l.cfg.Cluster.Image()
 	_, p, ok := img.Partition(tp)
-	return ok && p.Leader == l.cfg.Registration.Broker && s.covers(img, p, p.Leader, time.Now())
+	return ok && p.Leader == l.cfg.Registration.Broker && s.rulesOutLeaderChange(img, p, p.Leader, time.Now())
 }
 
 // LeaderMayBeStale reports whether the image may name the wrong leader for a partition, because
 // this broker has no lease that covers it. It takes no lock and does not allocate.
 func (l *Lifecycle) LeaderMayBeStale(p *image.Partition) bool {
-	return !l.lease.Load().covers(l.cfg.Cluster.Image(), p, l.cfg.Registration.Broker, time.Now())
+	return !l.lease.Load().rulesOutLeaderChange(l.cfg.Cluster.Image(), p, l.cfg.Registration.Broker, time.Now())
 }
 
 // SinceLeaseExpiry returns how long ago the last lease granted by the controller expired; it is negative while that lease is
 // valid. It ignores extensions by peers, so it bounds how stale this broker's metadata and tier catalog may be.
 func (l *Lifecycle) SinceLeaseExpiry() time.Duration { return time.Since(l.lease.Load().until) }
 
-// condition returns the health to report in a heartbeat. An expired lease counts as unhealthy: a broker that gets
+// healthToReport returns the health to report in a heartbeat. An expired lease counts as unhealthy: a broker that gets
 // heartbeat responses too late would otherwise remain leader of partitions that it does not serve.
-func (l *Lifecycle) condition() cluster.Condition {
+func (l *Lifecycle) healthToReport() cluster.Condition {
 	if s := l.lease.Load(); s.session > 0 && !time.Now().Before(s.until) {
 		return cluster.Unhealthy
 	}
@@ -103,8 +103,8 @@ func (l *Lifecycle) DisksChanged() {
 	l.Poke()
 }
 
-// pollWitnesses asks the other nodes to vouch for this broker's lease while heartbeats go unanswered.
-func (l *Lifecycle) pollWitnesses() {
+// pollPeersToExtendLease asks the other nodes to vouch for this broker's lease while heartbeats go unanswered.
+func (l *Lifecycle) pollPeersToExtendLease() {
 	next := time.Now()
 	for chans.Sleep(l.ctx, time.Until(next)) {
 		s, asked := l.lease.Load(), time.Now()
@@ -119,6 +119,6 @@ func (l *Lifecycle) pollWitnesses() {
 		ctx, cancel := context.WithDeadline(l.ctx, next)
 		vouching, down := l.cfg.Cluster.LeaseWitnesses(ctx)
 		cancel()
-		l.lease.CompareAndSwap(s, s.extendedByWitnesses(asked, vouching, down))
+		l.lease.CompareAndSwap(s, s.extendedByPeerConfirmations(asked, vouching, down))
 	}
 }

@@ -91,7 +91,7 @@ func Start(cfg Config) *Lifecycle {
 	l.lease.Store(&lease{})
 	l.wg.Go(l.run)
 	if cfg.Cluster != nil {
-		l.wg.Go(l.pollWitnesses)
+		l.wg.Go(l.pollPeersToExtendLease)
 	}
 	if cfg.Cluster != nil && cfg.Ping != nil {
 		l.wg.Go(l.pingBrokers)
@@ -127,7 +127,7 @@ func (l *Lifecycle) run() {
 
 // sendNextRequest sends one registration or heartbeat and handles the response.
 func (l *Lifecycle) sendNextRequest() (wait time.Duration, more bool) {
-	beat := request.Heartbeat{CaughtUpTo: l.cfg.AppliedIndex(), OfflineDirs: l.cfg.OfflineDirs(), Condition: l.condition(), Unreached: l.Unreached()}
+	beat := request.Heartbeat{CaughtUpTo: l.cfg.AppliedIndex(), OfflineDirs: l.cfg.OfflineDirs(), Condition: l.healthToReport(), Unreached: l.Unreached()}
 	if l.cfg.Cordoned != nil {
 		beat.Cordoned = l.cfg.Cordoned()
 	}
@@ -170,7 +170,7 @@ func (l *Lifecycle) sendNextRequest() (wait time.Duration, more bool) {
 	l.mu.Unlock()
 	switch {
 	case err != nil:
-	case beat.Condition != l.condition():
+	case beat.Condition != l.healthToReport():
 		wait = 0 // report the changed condition at once, since the controller acts on the old one
 	case beat.Condition == cluster.Unhealthy && l.Phase() == Fenced:
 		wait = l.cfg.HeartbeatEvery // faster heartbeats would not unfence the broker

@@ -66,8 +66,8 @@ func (t *WriteGate) awaitWrites(ctx context.Context) {
 	}
 }
 
-// awaitSilence returns once clients have stopped sending.
-func (t *WriteGate) awaitSilence(ctx context.Context) {
+// awaitClientsIdle returns once clients have stopped sending.
+func (t *WriteGate) awaitClientsIdle(ctx context.Context) {
 	for range lingerMax / lingerIdle {
 		before := t.requests.Load()
 		chans.Sleep(ctx, lingerIdle)

@@ -56,7 +56,7 @@ func (p *Partition) afterAppend(req AppendRequest, result AppendResult, rolled b
 	}
 	wakeAll(p.mu.followerWaiters)
 	unflushed := int64(p.log.EndOffset() - p.log.FlushedOffset())
-	due := syncsEveryAppend(settings) || unflushed >= settings.FlushMessages || soleCopyOfTxn(r, req.Records)
+	due := syncsEveryAppend(settings) || unflushed >= settings.FlushMessages || isUnreplicatedTxnWrite(r, req.Records)
 	var ack *PendingAck
 	if !req.FlushLater {
 		ack = p.pendingAckLocked(req.RequiredAcks, result.LastOffset+1, due)
@@ -221,7 +221,7 @@ func (p *Partition) checkProducers(req *AppendRequest, settings *config.Topic) (
 			err = p.checkTxn(req, b, settings)
 		}
 		if err != nil {
-			return verdict, p.producerError(err)
+			return verdict, p.mapProducerStateError(err)
 		}
 	}
 	return verdict, nil

@@ -21,14 +21,14 @@ func (p *Partition) NeedsBackfill() bool {
 	if p.settings.Load().Tiered || p.log.LocalStartOffset() == p.log.StartOffset() {
 		return false
 	}
-	return p.catalogStart() < min(p.log.LocalStartOffset(), p.remoteEnd())
+	return p.catalogLogStartOffset() < min(p.log.LocalStartOffset(), p.remoteEnd())
 }
 
 // Backfill copies the records that only the tier has to the front of the local log,
 // atomically and in any role. Appends and reads go on. It fails with locallog.ErrSourceChanged
 // if the log or its settings changed during the copy.
 func (p *Partition) Backfill(ctx context.Context) error {
-	from, local := p.catalogStart(), p.log.LocalStartOffset()
+	from, local := p.catalogLogStartOffset(), p.log.LocalStartOffset()
 	var prefix *locallog.PrefixRewrite
 	defer func() {
 		if prefix != nil {
@@ -38,7 +38,7 @@ func (p *Partition) Backfill(ctx context.Context) error {
 	var batches []byte
 	for end := min(local, p.remoteEnd()); from < end; {
 		base, next, err := from, from, error(nil)
-		if batches, next, err = p.readTier(ctx, batches[:0], from, local); err != nil {
+		if batches, next, err = p.readRemoteBatches(ctx, batches[:0], from, local); err != nil {
 			return err
 		}
 		if len(batches) > 0 { // the log may start inside a batch
@@ -69,14 +69,14 @@ func (p *Partition) Backfill(ctx context.Context) error {
 	return p.InstallRewrite(prefix.Rewrite, 0)
 }
 
-// readTier appends the next remote batches below a bound to dst.
-func (p *Partition) readTier(ctx context.Context, dst []byte, from, bound cluster.Offset) (_ []byte, next cluster.Offset, err error) {
+// readRemoteBatches appends the next remote batches below a bound to dst.
+func (p *Partition) readRemoteBatches(ctx context.Context, dst []byte, from, bound cluster.Offset) (_ []byte, next cluster.Offset, err error) {
 	slice, err := p.cfg.Remote.Read(ctx, p.cfg.TopicPartition, RemoteRead{Offset: from, Bound: bound, MaxBytes: backfillStepBytes, MinOneBatch: true})
 	switch {
 	case errors.Is(err, ErrOffsetOutOfRange): // retention has deleted the offset meanwhile
 		return dst, from, locallog.ErrSourceChanged
 	case err != nil:
-		return dst, from, p.remoteError(ctx, err)
+		return dst, from, p.mapRemoteError(ctx, err)
 	}
 	defer (&ReadResult{Regions: slice.Regions}).Release()
 	if slice.NextOffset <= from {

@@ -44,7 +44,7 @@ func (p *Partition) publishRewrite(rw *locallog.Rewrite, removedBelow cluster.Of
 	}
 	defer p.cfg.OnChange()
 	if err := rw.Prepare(removedBelow); err != nil {
-		return p.rewriteError(err)
+		return p.handleRewriteError(err)
 	}
 	p.writeMu.Lock()
 	err := rw.Publish()
@@ -52,11 +52,11 @@ func (p *Partition) publishRewrite(rw *locallog.Rewrite, removedBelow cluster.Of
 	if err == nil {
 		err = rw.Finish()
 	}
-	return p.rewriteError(err)
+	return p.handleRewriteError(err)
 }
 
-// rewriteError takes the replica offline if the log has failed.
-func (p *Partition) rewriteError(err error) error {
+// handleRewriteError takes the replica offline if the log has failed.
+func (p *Partition) handleRewriteError(err error) error {
 	if err == nil || p.log.Err() == nil {
 		return err
 	}

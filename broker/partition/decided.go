@@ -58,7 +58,7 @@ func (p *Partition) ReadDecided(dst []byte, from cluster.Offset, maxBytes int) (
 	}
 	b := p.bounds()
 	if from < b.start || from > b.end {
-		return dst, p.outOfRange(from, b)
+		return dst, p.offsetOutOfRangeError(from, b)
 	}
 	if from >= b.highWatermark {
 		return dst, nil

@@ -9,12 +9,12 @@ import (
 func (p *Partition) FlushSoon() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.flushLocked()
+	p.requestFlushLocked()
 }
 
-// flushLocked starts the flusher. A running flusher syncs once more, because its
+// requestFlushLocked starts the flusher. A running flusher syncs once more, because its
 // current sync may have begun before this append.
-func (p *Partition) flushLocked() { p.markFlushDueLocked(true) }
+func (p *Partition) requestFlushLocked() { p.markFlushDueLocked(true) }
 
 // markFlushDueLocked records that the log needs a sync, and starts the flusher goroutine if start is true. Otherwise a
 // running flusher or FlushAppended performs the sync.

@@ -48,7 +48,7 @@ func (p *Partition) FetchPosition() (FetchPosition, bool) {
 	b := p.bounds()
 	at := FetchPosition{
 		Leader: r.Leader, LeaderEpoch: r.LeaderEpoch, Offset: b.end, LastEpoch: cluster.NoLeaderEpoch,
-		LogStartOffset: b.start, HighWatermark: b.highWatermark, Unsynced: p.positionUnsynced(b), Bucket: p.settings.Load().Bucket,
+		LogStartOffset: b.start, HighWatermark: b.highWatermark, Unsynced: p.fetchPositionNeedsSync(b), Bucket: p.settings.Load().Bucket,
 	}
 	if epoch, ok := p.log.EpochAt(b.end - 1); ok && b.start < b.end && !planted.On(planted.SkipTruncation) {
 		at.LastEpoch = epoch
@@ -56,7 +56,7 @@ func (p *Partition) FetchPosition() (FetchPosition, bool) {
 	return at, true
 }
 
-func (p *Partition) positionUnsynced(b readBounds) bool {
+func (p *Partition) fetchPositionNeedsSync(b readBounds) bool {
 	return syncsEveryAppend(p.settings.Load()) && p.log.FlushedOffset() < b.end || cluster.Offset(p.leaderStart.Load()) > b.start
 }
 
@@ -64,13 +64,13 @@ func (p *Partition) positionUnsynced(b readBounds) bool {
 // has started it, so the syncs of all partitions in a response run in parallel.
 func (p *Partition) AwaitSynced(ctx context.Context) error {
 	p.mu.Lock()
-	if err := p.checkOnline(); err != nil || !p.positionUnsynced(p.bounds()) {
+	if err := p.checkOnline(); err != nil || !p.fetchPositionNeedsSync(p.bounds()) {
 		p.mu.Unlock()
 		return err
 	}
 	ack := &PendingAck{done: make(chan struct{})}
 	p.mu.flusherDone.add(0, ack)
-	p.flushLocked()
+	p.requestFlushLocked()
 	p.mu.Unlock()
 	select {
 	case <-ack.Done():
@@ -99,8 +99,8 @@ func (p *Partition) AppendFetched(f Fetched) error {
 	if f.Records, err = verifyFetched(f); err != nil {
 		return p.wrap(ErrCorruptBatch, err)
 	}
-	if p.needsAlignment(f) || p.hasUnverifiedTail(f) {
-		return p.restructureAsFollower(f.LeaderEpoch, func() error { return p.alignAndAppend(f) })
+	if p.mustReconcileBeforeAppend(f) || p.hasUnverifiedTail(f) {
+		return p.changeFollowerLogAndCheckpoint(f.LeaderEpoch, func() error { return p.reconcileLogAndAppend(f) })
 	}
 	p.writeMu.Lock()
 	defer p.writeMu.Unlock()
@@ -138,8 +138,8 @@ func verifyFetched(f Fetched) ([]byte, error) {
 	return f.Records[:len(f.Records)-len(rest)], nil
 }
 
-// needsAlignment reports whether the fetched batches must go through alignAndAppend, which may first truncate the log.
-func (p *Partition) needsAlignment(f Fetched) bool {
+// mustReconcileBeforeAppend reports whether the fetched batches must go through reconcileLogAndAppend, which may first truncate the log.
+func (p *Partition) mustReconcileBeforeAppend(f Fetched) bool {
 	if len(f.Records) == 0 {
 		return false
 	}
@@ -158,15 +158,15 @@ func (p *Partition) hasUnverifiedTail(f Fetched) bool {
 	return ok && epoch < f.LeaderEpoch
 }
 
-// alignAndAppend appends after handling an unverified tail, removed tombstones (P10) or a
-// first batch that begins below the log's end. It runs inside restructureAsFollower.
-func (p *Partition) alignAndAppend(f Fetched) error {
+// reconcileLogAndAppend appends after handling an unverified tail, removed tombstones (P10) or a
+// first batch that begins below the log's end. It runs inside changeFollowerLogAndCheckpoint.
+func (p *Partition) reconcileLogAndAppend(f Fetched) error {
 	if f.Offset != p.log.EndOffset() {
 		return nil
 	}
 	if p.hasUnverifiedTail(f) {
 		p.cfg.Logger.Info("follower starts again at its log end offset: the leader has deleted all that it has", "partition", p.name, "log_end_offset", f.Offset)
-		return p.emptyAt(f.Offset)
+		return p.resetLogAndStartOffset(f.Offset)
 	}
 	if len(f.Records) == 0 {
 		return p.writeFetched(f)
@@ -174,13 +174,13 @@ func (p *Partition) alignAndAppend(f Fetched) error {
 	start, base := p.log.StartOffset(), recordbatch.Batch(f.Records).BaseOffset()
 	empty := max(start, f.LogStartOffset) >= f.Offset
 	own, leaders := max(f.Offset, p.log.CompactedTombstonesBelow()), max(f.Offset, f.TombstonesBelow)
-	markerAtRisk := p.resumesCopyInTxn(f)
+	markerAtRisk := p.resumesCompactedCopyMidTxn(f)
 	switch {
 	case empty:
-	case (leaders > own || markerAtRisk) && !p.continuesTier():
+	case (leaders > own || markerAtRisk) && !p.hasRemotePrefix():
 		p.cfg.Logger.Info("follower copies the log again: the leader has removed tombstones that it has not seen",
 			"partition", p.name, "log_end_offset", f.Offset, "tombstones_below", f.TombstonesBelow)
-		return p.emptyAt(f.LogStartOffset)
+		return p.resetLogAndStartOffset(f.LogStartOffset)
 	case base < f.Offset:
 		return p.truncateTo(base)
 	}
@@ -190,7 +190,7 @@ func (p *Partition) alignAndAppend(f Fetched) error {
 		}
 	}
 	if base < f.Offset { // DeleteRecords put the log start inside this batch
-		if err := p.restartAt(base, RemoteState{}); err != nil {
+		if err := p.resetLogAt(base, RemoteState{}); err != nil {
 			return err
 		}
 		defer p.publishLogStartLocked(start)
@@ -211,9 +211,9 @@ func (p *Partition) writeFetched(f Fetched) error {
 	switch start := min(f.LogStartOffset, end); {
 	case start > p.log.StartOffset():
 		p.leaderStart.Store(int64(start))
-		p.flushLocked()
+		p.requestFlushLocked()
 	case rolled || unflushed > 0 && (syncsEveryAppend(settings) || unflushed >= settings.FlushMessages):
-		p.flushLocked()
+		p.requestFlushLocked()
 	case err == nil:
 		p.syncEarlyLocked(len(f.Records))
 	}
@@ -227,7 +227,7 @@ func (p *Partition) writeReplicated(batches []byte, boundaries []Boundary) (roll
 	// Internal topics may use the reserved disk space, as they do on the leader.
 	if p.cfg.DiskFull != nil && p.cfg.DiskFull() && !cluster.IsInternalTopic(p.cfg.Topic) {
 		// Transaction markers may use the reserved space: they unblock uploads and compaction, which free the disk.
-		if batches = leadingMarkers(batches); len(batches) == 0 {
+		if batches = leadingControlBatches(batches); len(batches) == 0 {
 			return false, p.diskFullError()
 		}
 	}

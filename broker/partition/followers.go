@@ -27,7 +27,7 @@ func (p *Partition) readForFollower(r *role, req ReadRequest) (ReadResult, error
 	}
 	var result ReadResult
 	if req.TakesReferences && electable {
-		result, err = p.readReferences(req)
+		result, err = p.readBundleReferences(req)
 	} else {
 		result, err = p.readLocal(req)
 	}
@@ -66,7 +66,7 @@ func (p *Partition) recordFollowerFetch(r *role, req ReadRequest, tombstones clu
 		p.mu.Unlock()
 		return false, p.wrap(ErrNotLeader, nil)
 	}
-	electable = f.holdsHighWatermark() || slices.Contains(current.ELR, f.id)
+	electable = f.countsForHighWatermark() || slices.Contains(current.ELR, f.id)
 	if err := p.validateFollowerFetch(f, req, electable); err != nil {
 		p.mu.Unlock()
 		p.cfg.OnChange() // the follower's position may be unknown now
@@ -82,8 +82,8 @@ func (p *Partition) recordFollowerFetch(r *role, req ReadRequest, tombstones clu
 		f.copyUntil, f.movedAt = p.mu.end, time.Now()
 	}
 	var proposal *ISRProposal
-	if !f.holdsHighWatermark() {
-		proposal = p.proposalLocked(current, nil, time.Now())
+	if !f.countsForHighWatermark() {
+		proposal = p.nextISRProposalLocked(current, nil, time.Now())
 		p.cfg.OnChange()
 	} else if moved {
 		p.advanceWatermarksLocked(current)
@@ -104,9 +104,9 @@ func (p *Partition) validateFollowerFetch(f *follower, req ReadRequest, electabl
 	b := p.bounds()
 	// An empty log has no epoch to compare. If it starts after this one, an unclean
 	// election may have put new records at the offsets in between.
-	unproven := !electable && req.LastFetchedEpoch < 0 && req.ReplicaLogStart == req.Offset && req.Offset > p.catalogStart()
+	unproven := !electable && req.LastFetchedEpoch < 0 && req.ReplicaLogStart == req.Offset && req.Offset > p.catalogLogStartOffset()
 	if req.Offset < b.start || req.Offset > b.end || unproven {
-		return p.outOfRange(req.Offset, b)
+		return p.offsetOutOfRangeError(req.Offset, b)
 	}
 	return nil
 }
@@ -123,12 +123,12 @@ func (p *Partition) CheckISR(now time.Time, lagMax time.Duration) (next time.Tim
 	var proposal *ISRProposal
 	p.mu.Lock()
 	if r := p.role.Load(); r.leading {
-		log := p.leaderLogLocked(r)
+		log := p.leaderOffsetsLocked(r)
 		late := p.mu.sync.laggingFollowers(log, lagMax, now)
 		if p.settings.Load().Bucket {
 			late, next = p.mu.sync.addSilentFollowers(late, lagMax, now), now.Add(min(lagMax/10, FollowerReadEvery/2))
 		}
-		if proposal = p.proposalLocked(r, late, now); !p.mu.sync.updateIdle(log) {
+		if proposal = p.nextISRProposalLocked(r, late, now); !p.mu.sync.suspendChecksIfIdle(log) {
 			next = now
 		}
 	}
@@ -137,7 +137,7 @@ func (p *Partition) CheckISR(now time.Time, lagMax time.Duration) (next time.Tim
 	return next
 }
 
-func (p *Partition) leaderLogLocked(r *role) leaderOffsets {
+func (p *Partition) leaderOffsetsLocked(r *role) leaderOffsets {
 	return leaderOffsets{start: p.log.StartOffset(), epochStart: r.epochStart, highWatermark: p.HighWatermark(), end: p.mu.end}
 }
 
@@ -149,12 +149,12 @@ func (p *Partition) eligibleForISR(id cluster.BrokerID, epoch cluster.BrokerEpoc
 	return active && registered == epoch
 }
 
-// proposalLocked returns the ISR change to send to the controller now, or nil if there is none.
-func (p *Partition) proposalLocked(r *role, late []cluster.BrokerID, now time.Time) *ISRProposal {
+// nextISRProposalLocked returns the ISR change to send to the controller now, or nil if there is none.
+func (p *Partition) nextISRProposalLocked(r *role, late []cluster.BrokerID, now time.Time) *ISRProposal {
 	if p.cfg.ISR == nil {
 		return nil
 	}
-	isr := p.mu.sync.propose(r.ISR, late, p.leaderLogLocked(r), p.eligibleForISR, now)
+	isr := p.mu.sync.propose(r.ISR, late, p.leaderOffsetsLocked(r), p.eligibleForISR, now)
 	if isr == nil {
 		return nil
 	}

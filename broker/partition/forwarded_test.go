@@ -104,7 +104,7 @@ func TestTheReceiverConvertsAndRefuses(t *testing.T) {
 }
 
 func TestAFollowerGetsRunsOfReferencesAndOfBytes(t *testing.T) {
-	var table referenceTable
+	var table bundleReferenceTable
 	for _, base := range []cluster.Offset{2, 3, 5} {
 		spans := map[cluster.BrokerID]bundle.Span{2: {Length: 100}}
 		table = append(table, bundledBatch{base: base, next: base + 1, at: bundle.Location{Spans: spans, Length: 100}})

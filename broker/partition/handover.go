@@ -20,6 +20,6 @@ func (p *Partition) offerSealedForUpload() {
 func (p *Partition) repeatUploadOfferLocked(wasStable, stable cluster.Offset) {
 	if end := cluster.Offset(p.offered.Load()); wasStable < end && end <= stable {
 		p.offered.Store(0)
-		p.flushLocked()
+		p.requestFlushLocked()
 	}
 }

@@ -10,7 +10,7 @@ import (
 // firstLocalReadOffset returns the first offset that is read from the local log: LocalLogStartOffset, or the end of the
 // remotely compacted range. It is higher if a later local segment was lost and the remote tier has its records.
 func (p *Partition) firstLocalReadOffset() cluster.Offset {
-	from := max(p.log.LocalStartOffset(), p.tierOnlyBelow())
+	from := max(p.log.LocalStartOffset(), p.remoteOnlyEndOffset())
 	holes := p.log.Lost()
 	if len(holes) == 0 {
 		return from
@@ -28,14 +28,14 @@ func (p *Partition) firstLocalReadOffset() cluster.Offset {
 // log it is retriable: ErrOffsetOutOfRange would make the consumer reset its position.
 func (p *Partition) offsetNotFoundError(offset cluster.Offset) error {
 	if b := p.bounds(); offset < b.start || offset > b.end {
-		return p.outOfRange(offset, b)
+		return p.offsetOutOfRangeError(offset, b)
 	}
 	return fmt.Errorf("%s: %w: no segment holds offset %d at the moment", p.name, ErrRemote, offset)
 }
 
-// reportHole logs the range of offsets below the first local segment that the remote tier does not have either.
-func (p *Partition) reportHole() {
-	compacted := p.log.Compacted() && !p.continuesTier() || p.importing()
+// logMissingOffsets logs the range of offsets below the first local segment that the remote tier does not have either.
+func (p *Partition) logMissingOffsets() {
+	compacted := p.log.Compacted() && !p.hasRemotePrefix() || p.uploadingCompactedLog()
 	if local, end := p.log.LocalStartOffset(), p.remoteEnd(); end < local && !compacted {
 		p.cfg.Logger.Error("records are missing before the first local segment; consumers skip them",
 			"partition", p.name, "from", end, "to", local-1,

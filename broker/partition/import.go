@@ -22,31 +22,31 @@ func (p *Partition) SealForImport() (cluster.Offset, cluster.LeaderEpoch, error)
 	return p.log.EndOffset(), r.LeaderEpoch, p.afterRoll(p.log.Roll())
 }
 
-func (p *Partition) importing() bool {
+func (p *Partition) uploadingCompactedLog() bool {
 	return p.cfg.Remote != nil && p.cfg.Remote.Importing(p.cfg.TopicPartition)
 }
 
-// offerImport wakes the archiver if this leader may have to upload a locally compacted log.
-func (p *Partition) offerImport() {
+// offerCompactedLogForUpload wakes the archiver if this leader may have to upload a locally compacted log.
+func (p *Partition) offerCompactedLogForUpload() {
 	if p.cfg.OnOffer == nil || !p.role.Load().leading || !p.settings.Load().Tiered {
 		return
 	}
-	if p.settings.Load().TierCompacted || p.importing() || p.CompactedBelow() > p.remoteEnd() {
+	if p.settings.Load().TierCompacted || p.uploadingCompactedLog() || p.CompactedBelow() > p.remoteEnd() {
 		p.cfg.OnOffer()
 	}
 }
 
-// mayImport reports whether the log is entirely local and may have lost tombstones to compaction at offsets that are not
+// mayNeedFullUpload reports whether the log is entirely local and may have lost tombstones to compaction at offsets that are not
 // uploaded yet. Objects from another replica may still hold the deleted values, so this log cannot extend them. It is kept
 // complete instead, and is uploaded in full if this replica is elected (P15).
-func (p *Partition) mayImport() bool {
-	return p.log.CompactedTombstonesBelow() > p.remoteEnd() && p.log.LocalStartOffset() <= p.catalogStart()
+func (p *Partition) mayNeedFullUpload() bool {
+	return p.log.CompactedTombstonesBelow() > p.remoteEnd() && p.log.LocalStartOffset() <= p.catalogLogStartOffset()
 }
 
 // TrimBelowFloor seals and removes the local segments that start within the range compacted in the remote tier (P16),
 // because they may hold values that were erased there. It takes no lock if there is nothing to do.
 func (p *Partition) TrimBelowFloor() (removed int, bytes int64, err error) {
-	floor, log := p.tierOnlyBelow(), p.log.log.Load()
+	floor, log := p.remoteOnlyEndOffset(), p.log.log.Load()
 	if floor <= log.SegmentBase(0) || p.checkOnline() != nil {
 		return 0, 0, nil
 	}
@@ -54,7 +54,7 @@ func (p *Partition) TrimBelowFloor() (removed int, bytes int64, err error) {
 		err = p.Roll() // if the disk is too full to roll, still remove the sealed segments
 	}
 	// The producer snapshot at the new local start must be durable first.
-	bound, below := min(p.trimBound(), log.SyncedSealedEnd()), cluster.NoOffset
+	bound, below := min(p.localDeletionLimit(), log.SyncedSealedEnd()), cluster.NoOffset
 	for _, s := range p.log.Segments() {
 		if s.Sealed && s.Base < floor && s.Next <= bound {
 			below = s.Next

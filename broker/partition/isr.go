@@ -46,8 +46,8 @@ type follower struct {
 	silence time.Duration
 }
 
-// holdsHighWatermark reports whether the high watermark waits for the follower (P8).
-func (f *follower) holdsHighWatermark() bool { return f.inSync || f.proposed }
+// countsForHighWatermark reports whether the high watermark waits for the follower (P8).
+func (f *follower) countsForHighWatermark() bool { return f.inSync || f.proposed }
 
 // isrTracker holds the leader's rules for the ISR. It does no I/O and reads no clock.
 //
@@ -81,12 +81,12 @@ func (s *isrTracker) find(id cluster.BrokerID) *follower {
 	return nil
 }
 
-// carryIntoEpoch carries the state into a later leader epoch of the same leader. It forgets the
+// advanceLeaderEpoch carries the state into a later leader epoch of the same leader. It forgets the
 // followers that stay outside the ISR, because they may have been removed and added again.
-func (s *isrTracker) carryIntoEpoch(epoch cluster.LeaderEpoch) {
+func (s *isrTracker) advanceLeaderEpoch(epoch cluster.LeaderEpoch) {
 	s.leaderEpoch = epoch
 	for i := range s.followers {
-		if f := &s.followers[i]; !f.holdsHighWatermark() {
+		if f := &s.followers[i]; !f.countsForHighWatermark() {
 			*f = follower{id: f.id, targetSetAt: f.targetSetAt}
 		}
 	}
@@ -125,7 +125,7 @@ func (s *isrTracker) applyLeadership(l Leadership, now time.Time) (shrank, grew 
 func (s *isrTracker) replicatedOffset(own cluster.Offset) cluster.Offset {
 	for i := range s.followers {
 		switch f := &s.followers[i]; {
-		case !f.holdsHighWatermark():
+		case !f.countsForHighWatermark():
 		case !f.hasFetched:
 			return cluster.NoOffset
 		default:
@@ -158,9 +158,9 @@ func (s *isrTracker) laggingFollowers(log leaderOffsets, lagMax time.Duration, n
 	return late
 }
 
-// updateIdle reports whether ISR checks can be suspended: no member lacks a record, no other
+// suspendChecksIfIdle reports whether ISR checks can be suspended: no member lacks a record, no other
 // follower could join, and no proposal or copy is under way.
-func (s *isrTracker) updateIdle(log leaderOffsets) bool {
+func (s *isrTracker) suspendChecksIfIdle(log leaderOffsets) bool {
 	s.idle = !s.waiting && !slices.ContainsFunc(s.followers, func(f follower) bool {
 		if f.proposed || f.end < f.copyUntil {
 			return true
@@ -230,7 +230,7 @@ func (s *isrTracker) proposalFailed(leader cluster.LeaderEpoch, partition cluste
 func (s *isrTracker) followerBehindLogStart(start cluster.Offset, elr []cluster.BrokerID, eligible isrEligibleFunc) (cluster.BrokerID, bool) {
 	for i := range s.followers {
 		f := &s.followers[i]
-		if f.start < start && (f.holdsHighWatermark() || slices.Contains(elr, f.id) || f.hasFetched && eligible(f.id, f.epoch)) {
+		if f.start < start && (f.countsForHighWatermark() || slices.Contains(elr, f.id) || f.hasFetched && eligible(f.id, f.epoch)) {
 			return f.id, true
 		}
 	}

@@ -22,7 +22,7 @@ func (p *Partition) BeginRole(l Leadership) (finish func(context.Context) error,
 	if elected == nil {
 		return nil, nil
 	}
-	if !p.needsTier() {
+	if !p.needsRemoteState() {
 		return nil, p.becomeLeader(elected, RemoteState{})
 	}
 	return func(ctx context.Context) error {
@@ -65,12 +65,12 @@ func (p *Partition) enterRole(l Leadership) (elected *role) {
 func (p *Partition) continueLeadership(old *role, l Leadership) {
 	p.log.AssignEpoch(l.LeaderEpoch) // record the epoch before serving under it (P3)
 	p.mu.Lock()
-	p.mu.sync.carryIntoEpoch(l.LeaderEpoch)
+	p.mu.sync.advanceLeaderEpoch(l.LeaderEpoch)
 	p.mu.Unlock()
 	p.setRole(&role{Leadership: l, leading: true, epochStart: old.epochStart, firstEpoch: old.firstEpoch}, false)
 	p.offered.Store(0) // the uploads of the old epoch are fenced
 	p.offerSealedForUpload()
-	p.offerImport()
+	p.offerCompactedLogForUpload()
 }
 
 // Role returns the leadership state that was last applied. Its Leader is NoBroker after Resign.
@@ -95,11 +95,11 @@ func (p *Partition) becomeLeader(elected *role, state RemoteState) error {
 	if err := p.alignWithTier(state); err != nil {
 		return err
 	}
-	p.reportHole()
+	p.logMissingOffsets()
 	p.verifications = producerstate.Verifications{} // another leader may have written markers
 	// Record the leader epoch before serving under it (P3).
 	p.log.AssignEpoch(l.LeaderEpoch)
-	if err := p.restoreMarkers(state, l.LeaderEpoch); err != nil {
+	if err := p.restoreTxnMarkers(state, l.LeaderEpoch); err != nil {
 		return err
 	}
 	p.setRole(&role{Leadership: l, leading: true, epochStart: p.log.EndOffset(), firstEpoch: l.LeaderEpoch}, true)
@@ -110,7 +110,7 @@ func (p *Partition) becomeLeader(elected *role, state RemoteState) error {
 		p.offered.Store(0) // the previous leader may have left segments to upload
 		p.offerSealedForUpload()
 	}
-	p.offerImport()
+	p.offerCompactedLogForUpload()
 	return nil
 }
 
@@ -160,7 +160,7 @@ func (p *Partition) restartIfBelowLogStart(start cluster.Offset) error {
 	if start > p.log.EndOffset() {
 		p.cfg.Logger.Info("all local records are below the log start offset: the log starts again there",
 			"partition", p.name, "log_end_offset", p.log.EndOffset(), "log_start_offset", start)
-		if err := p.restartAt(start, RemoteState{}); err != nil {
+		if err := p.resetLogAt(start, RemoteState{}); err != nil {
 			return err
 		}
 	}

@@ -72,9 +72,9 @@ func (p *Partition) ListOffset(ctx context.Context, req ListOffsetRequest) (List
 	return noOffset, nil
 }
 
-// lookupError maps the error of an offset lookup. A batch that cannot be decompressed does not take the replica offline,
+// mapOffsetLookupError maps the error of an offset lookup. A batch that cannot be decompressed does not take the replica offline,
 // because a client may have written it that way.
-func (p *Partition) lookupError(err error) error {
+func (p *Partition) mapOffsetLookupError(err error) error {
 	if errors.Is(err, recordbatch.ErrCorrupt) {
 		return p.wrap(ErrCorruptBatch, err)
 	}
@@ -102,10 +102,10 @@ func (p *Partition) offsetWithEpoch(o cluster.Offset) ListOffsetResult {
 func (p *Partition) findMaxTimestamp(ctx context.Context, bound cluster.Offset) (TimestampOffset, bool, error) {
 	here, ok, err := p.log.MaxTimestamp(bound)
 	if err != nil || p.cfg.Remote == nil || p.log.StartOffset() >= p.firstLocalReadOffset() {
-		return TimestampOffset{Offset: here.Offset, Timestamp: here.Timestamp, LeaderEpoch: here.LeaderEpoch}, ok, p.lookupError(err)
+		return TimestampOffset{Offset: here.Offset, Timestamp: here.Timestamp, LeaderEpoch: here.LeaderEpoch}, ok, p.mapOffsetLookupError(err)
 	}
 	found, ok, err := p.findByTimestamp(ctx, max(0, here.Timestamp), bound)
-	if err == nil && !ok && here.Offset < p.tierOnlyBelow() { // the tier has removed that record
+	if err == nil && !ok && here.Offset < p.remoteOnlyEndOffset() { // the tier has removed that record
 		found, ok, err = p.findByTimestamp(ctx, 0, bound)
 	}
 	if err != nil || !ok {
@@ -147,18 +147,18 @@ func (p *Partition) findByTimestamp(ctx context.Context, ts int64, bound cluster
 		if p.cfg.Remote != nil && start < local {
 			found, ok, err := p.cfg.Remote.OffsetForTimestamp(ctx, p.cfg.TopicPartition, ts, start)
 			if err != nil {
-				return TimestampOffset{}, false, p.remoteError(ctx, err)
+				return TimestampOffset{}, false, p.mapRemoteError(ctx, err)
 			}
 			if ok && found.Offset < local {
 				return found, found.Offset < bound, nil
 			}
 		}
-		found, ok, err := p.log.OffsetForTimestamp(ts, p.tierOnlyBelow(), bound)
+		found, ok, err := p.log.OffsetForTimestamp(ts, p.remoteOnlyEndOffset(), bound)
 		if p.cfg.Remote != nil && p.firstLocalReadOffset() != local {
 			continue
 		}
 		if err != nil || !ok {
-			return TimestampOffset{}, false, p.lookupError(err)
+			return TimestampOffset{}, false, p.mapOffsetLookupError(err)
 		}
 		return TimestampOffset{Offset: found.Offset, Timestamp: found.Timestamp, LeaderEpoch: found.LeaderEpoch}, true, nil
 	}

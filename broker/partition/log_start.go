@@ -58,7 +58,7 @@ func (p *Partition) DeleteRecords(ctx context.Context, offset cluster.Offset) (c
 		return cluster.NoOffset, err
 	}
 	if p.tiered() { // every leader reads the catalog, so the followers need not be awaited
-		return start, p.mirrorLogStart(ctx)
+		return start, p.checkpointTieredLogStart(ctx)
 	}
 	if len(r.Replicas) == 1 {
 		return start, nil
@@ -122,9 +122,9 @@ func (p *Partition) advanceLogStart(ctx context.Context, r *role, to cluster.Off
 	return p.publishLogStart(to), nil
 }
 
-// mirrorLogStart copies a tiered log's start offset into the local checkpoint, which is used to repair a catalog restored
+// checkpointTieredLogStart copies a tiered log's start offset into the local checkpoint, which is used to repair a catalog restored
 // from a backup. A full disk is not an error: the catalog has the offset, and the next periodic checkpoint writes it.
-func (p *Partition) mirrorLogStart(ctx context.Context) error {
+func (p *Partition) checkpointTieredLogStart(ctx context.Context) error {
 	p.startMu.Lock()
 	defer p.startMu.Unlock()
 	if err := p.checkpointLogStart(ctx, p.log.StartOffset()); !errors.Is(err, ErrDiskFull) {
@@ -265,7 +265,7 @@ func (p *Partition) TrimLocal(below cluster.Offset) (removed int, bytes int64, e
 	if err := p.checkOnline(); err != nil {
 		return 0, 0, err
 	}
-	removed, bytes, err = p.log.DeleteSealedBelow(min(below, p.trimBound()))
+	removed, bytes, err = p.log.DeleteSealedBelow(min(below, p.localDeletionLimit()))
 	if removed > 0 {
 		p.cfg.OnChange()
 	}
@@ -290,7 +290,7 @@ func (p *Partition) Sweep() (next time.Time, err error) {
 	if p.checkOnline() != nil {
 		return due.Never, nil
 	}
-	if settings.Tiered && max(p.reachableEnd(), p.log.StartOffset()) < p.remoteEnd() {
+	if settings.Tiered && max(p.readableRemoteEndOffset(), p.log.StartOffset()) < p.remoteEnd() {
 		next = now // the end of the lookup reports no change
 	}
 	removal, err := p.log.RunDeferred(now)

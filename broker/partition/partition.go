@@ -111,7 +111,7 @@ type Partition struct {
 	writeMu disk.Mutex
 	hasLed  bool // this replica has been leader since the log was opened; under writeMu
 	// lastCopyStep records this follower's last fetch from the compacted part of the leader's log; under writeMu.
-	lastCopyStep copyStep
+	lastCopyStep compactedCopyFetch
 	// verifications holds the transaction verifications of the current leadership; under writeMu.
 	verifications producerstate.Verifications
 	// newcomers keeps a new producer's first batch in order (P18). It applies once the topic has ever
@@ -129,7 +129,7 @@ type Partition struct {
 		roleWaiters              map[*Waiter]struct{} // nil until the first role waiter is added
 		sync                     isrTracker           // the followers' progress; used only by a leader
 		leaderMark               cluster.Offset       // as follower: the leader's high watermark, within this log
-		references               referenceTable       // where recent batches lie in bundles; used only by a leader
+		references               bundleReferenceTable // where recent batches lie in bundles; used only by a leader
 		// end is the log end offset up to which txns is current.
 		end  cluster.Offset
 		txns producerstate.UnstableTxns
@@ -241,7 +241,7 @@ func (p *Partition) SetConfig(settings config.Topic) {
 	if settings.Bucket && !was.Bucket {
 		p.wakeWaiters() // the followers' sessions learn of ReadResult.Again
 	}
-	p.offerImport()
+	p.offerCompactedLogForUpload()
 }
 
 // LogSettings derives the local log's settings from a topic's configuration.

@@ -47,10 +47,10 @@ func (p *Partition) Read(req ReadRequest) (ReadResult, error) {
 		return ReadResult{}, err
 	}
 	if req.LastFetchedEpoch >= 0 {
-		diverging, err := p.diverges(req)
+		diverging, err := p.findDivergence(req)
 		if err != nil || diverging != nil {
 			b := p.bounds()
-			return p.withOffsets(req, b, ReadResult{Diverging: diverging}), err
+			return p.withWatermarks(req, b, ReadResult{Diverging: diverging}), err
 		}
 	}
 	if req.Replica < 0 {
@@ -58,7 +58,7 @@ func (p *Partition) Read(req ReadRequest) (ReadResult, error) {
 	}
 	result, err := p.readForFollower(r, req)
 	if err != nil {
-		result = p.withOffsets(req, p.bounds(), result)
+		result = p.withWatermarks(req, p.bounds(), result)
 	}
 	return result, err
 }
@@ -86,23 +86,23 @@ func (p *Partition) readLocal(req ReadRequest) (ReadResult, error) {
 	for range readAttemptsMax {
 		b := p.bounds()
 		if req.Offset < b.start || req.Offset > b.end {
-			return p.withOffsets(req, b, ReadResult{}), p.outOfRange(req.Offset, b)
+			return p.withWatermarks(req, b, ReadResult{}), p.offsetOutOfRangeError(req.Offset, b)
 		}
 		bound := b.visibleEnd(req.Replica, req.ReadCommitted)
 		if req.below != nil {
 			bound = min(bound, *req.below)
 		}
 		if req.Offset >= bound {
-			return p.withOffsets(req, b, ReadResult{}), nil
+			return p.withWatermarks(req, b, ReadResult{}), nil
 		}
 		if local := p.firstLocalReadOffset(); req.Offset < local {
 			if req.Offset < p.log.StartOffset() {
 				continue // deleted since the bounds were taken
 			}
 			if req.Offset < p.remoteEnd() {
-				return p.withOffsets(req, b, ReadResult{Remote: true, Tier: Remote}), nil
+				return p.withWatermarks(req, b, ReadResult{Remote: true, Tier: Remote}), nil
 			}
-			if req.Offset < p.tierOnlyBelow() || p.importing() {
+			if req.Offset < p.remoteOnlyEndOffset() || p.uploadingCompactedLog() {
 				break // a repair of the catalog, or another replica's import, will bring the offset
 			}
 			req.Offset = local // neither tier has the offset: go on with the next record
@@ -110,7 +110,7 @@ func (p *Partition) readLocal(req ReadRequest) (ReadResult, error) {
 		slice, err := p.readLogSlice(&req, bound)
 		switch {
 		case err == nil:
-			return p.withOffsets(req, b, ReadResult{Regions: slice.Regions, Bytes: int(slice.Bytes), NextOffset: slice.NextOffset, Aborted: slice.Aborted}), nil
+			return p.withWatermarks(req, b, ReadResult{Regions: slice.Regions, Bytes: int(slice.Bytes), NextOffset: slice.NextOffset, Aborted: slice.Aborted}), nil
 		case errors.Is(err, locallog.ErrNotLocal), errors.Is(err, locallog.ErrOffsetOutOfRange):
 			continue // trimmed since the bounds were taken
 		}
@@ -119,7 +119,7 @@ func (p *Partition) readLocal(req ReadRequest) (ReadResult, error) {
 	return ReadResult{}, p.offsetNotFoundError(req.Offset)
 }
 
-func (p *Partition) outOfRange(offset cluster.Offset, b readBounds) error {
+func (p *Partition) offsetOutOfRangeError(offset cluster.Offset, b readBounds) error {
 	kind := ErrOffsetOutOfRange
 	if offset >= b.start {
 		kind = ErrPastEnd
@@ -138,8 +138,8 @@ func (p *Partition) readLogSlice(req *ReadRequest, bound cluster.Offset) (locall
 	return p.log.log.Load().ReadCommitted(req.Offset, bound, req.MaxBytes, req.MinOneBatch)
 }
 
-// withOffsets adds the partition's watermarks and log start offset to a read's result.
-func (p *Partition) withOffsets(req ReadRequest, b readBounds, r ReadResult) ReadResult {
+// withWatermarks adds the partition's watermarks and log start offset to a read's result.
+func (p *Partition) withWatermarks(req ReadRequest, b readBounds, r ReadResult) ReadResult {
 	r.HighWatermark, r.LastStableOffset, r.LogStartOffset = b.highWatermark, b.stable, b.start
 	if req.ReadCommitted && req.Replica < 0 && p.lastStableUnconfirmed(b) {
 		r.LastStableOffset = cluster.NoOffset
@@ -159,7 +159,7 @@ func (p *Partition) ReadRemote(ctx context.Context, req ReadRequest) (ReadResult
 		}
 		b := p.bounds()
 		if req.Offset < b.start || req.Offset > b.end {
-			return ReadResult{}, p.outOfRange(req.Offset, b)
+			return ReadResult{}, p.offsetOutOfRangeError(req.Offset, b)
 		}
 		if p.cfg.Remote == nil || req.Offset >= min(p.firstLocalReadOffset(), p.remoteEnd()) {
 			result, err := p.readLocal(req)
@@ -177,43 +177,43 @@ func (p *Partition) ReadRemote(ctx context.Context, req ReadRequest) (ReadResult
 			continue // expired since the bounds were taken
 		}
 		if err != nil {
-			return ReadResult{}, p.remoteError(ctx, err)
+			return ReadResult{}, p.mapRemoteError(ctx, err)
 		}
 		if len(slice.Regions) == 0 && slice.NextOffset > req.Offset && slice.NextOffset <= b.end {
 			req.Offset = slice.NextOffset // the remote part ends with a hole
 			continue
 		}
-		return p.withOffsets(req, b, ReadResult{Regions: slice.Regions, Bytes: slice.Bytes, NextOffset: slice.NextOffset, Aborted: slice.Aborted, Tier: Remote}), nil
+		return p.withWatermarks(req, b, ReadResult{Regions: slice.Regions, Bytes: slice.Bytes, NextOffset: slice.NextOffset, Aborted: slice.Aborted, Tier: Remote}), nil
 	}
 	return ReadResult{}, p.offsetNotFoundError(req.Offset)
 }
 
-func (p *Partition) remoteError(ctx context.Context, err error) error {
+func (p *Partition) mapRemoteError(ctx context.Context, err error) error {
 	if ctx.Err() != nil || errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		return p.wrap(ErrRemoteTimeout, err)
 	}
 	return p.wrap(ErrRemote, err)
 }
 
-// diverges compares the follower's last epoch with this log (KIP-595).
-func (p *Partition) diverges(req ReadRequest) (*Divergence, error) {
+// findDivergence compares the follower's last epoch with this log (KIP-595).
+func (p *Partition) findDivergence(req ReadRequest) (*Divergence, error) {
 	found, end, ok := p.epochEnd(req.LastFetchedEpoch)
 	if !ok {
-		return nil, p.outOfRange(req.Offset, p.bounds())
+		return nil, p.offsetOutOfRangeError(req.Offset, p.bounds())
 	}
 	if found < req.LastFetchedEpoch || end < req.Offset {
 		return &Divergence{LeaderEpoch: found, EndOffset: end}, nil
 	}
 	if req.Replica >= 0 && found < p.role.Load().LeaderEpoch && p.settings.Load().CleanupPolicy.Compact() {
-		return p.divergesInGap(req.Offset, found, end)
+		return p.findDivergenceInCompactedGap(req.Offset, found, end)
 	}
 	return nil, nil
 }
 
-// divergesInGap handles a follower whose last record lies in a gap of this log, just
+// findDivergenceInCompactedGap handles a follower whose last record lies in a gap of this log, just
 // before the end of its epoch. A replica that copied a compacted log knows only that
 // the epoch ended somewhere in that gap. The follower truncates to the gap's start.
-func (p *Partition) divergesInGap(offset cluster.Offset, epoch cluster.LeaderEpoch, end cluster.Offset) (*Divergence, error) {
+func (p *Partition) findDivergenceInCompactedGap(offset cluster.Offset, epoch cluster.LeaderEpoch, end cluster.Offset) (*Divergence, error) {
 	var failure error
 	inGap := func(o cluster.Offset) bool {
 		next, err := p.log.FindBatch(o)

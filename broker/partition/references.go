@@ -9,8 +9,8 @@ import (
 	"strandline/internal/cluster"
 )
 
-// referencesMax bounds a partition's bundle references while its high watermark stands still.
-const referencesMax = 4096
+// bundleReferencesMax bounds a partition's bundle references while its high watermark stands still.
+const bundleReferencesMax = 4096
 
 // Reference is sent to a follower instead of a batch's bytes. The follower reads the batch from a bundle in the object
 // store, and replaces its header with the one that the leader wrote.
@@ -19,9 +19,9 @@ type Reference struct {
 	Ref    bundle.Ref
 }
 
-// referenceTable lists, by offset, the bundle locations of the batches that an ISR member may still need. It is kept only in
+// bundleReferenceTable lists, by offset, the bundle locations of the batches that an ISR member may still need. It is kept only in
 // memory; if an entry is missing, the leader sends the batch's bytes instead.
-type referenceTable []bundledBatch
+type bundleReferenceTable []bundledBatch
 
 type bundledBatch struct {
 	base, next cluster.Offset
@@ -30,16 +30,16 @@ type bundledBatch struct {
 }
 
 // add records where an appended batch lies in a bundle. It ignores appends of several batches (old formats).
-func (t *referenceTable) add(records []byte, at bundle.Location) {
+func (t *bundleReferenceTable) add(records []byte, at bundle.Location) {
 	b, rest, err := recordbatch.First(records)
-	if err != nil || len(rest) > 0 || len(b) != at.Length || len(*t) >= referencesMax {
+	if err != nil || len(rest) > 0 || len(b) != at.Length || len(*t) >= bundleReferencesMax {
 		return
 	}
 	*t = append(*t, bundledBatch{base: b.BaseOffset(), next: b.NextOffset(), header: [recordbatch.HeaderBytes]byte(b), at: at})
 }
 
 // trim drops the batches below the high watermark.
-func (t *referenceTable) trim(mark cluster.Offset) {
+func (t *bundleReferenceTable) trim(mark cluster.Offset) {
 	if n := t.indexFrom(mark); n == len(*t) {
 		*t = nil
 	} else {
@@ -48,13 +48,13 @@ func (t *referenceTable) trim(mark cluster.Offset) {
 }
 
 // indexFrom returns the index of the first batch that starts at or after an offset.
-func (t referenceTable) indexFrom(offset cluster.Offset) int {
+func (t bundleReferenceTable) indexFrom(offset cluster.Offset) int {
 	return sort.Search(len(t), func(i int) bool { return t[i].base >= offset })
 }
 
 // find returns the consecutive bundle references for a follower's read. If there are none, the follower is sent batch bytes
 // up to next: the next batch that has a reference, or else end.
-func (t referenceTable) find(req *ReadRequest, end cluster.Offset) (refs []Reference, next cluster.Offset) {
+func (t bundleReferenceTable) find(req *ReadRequest, end cluster.Offset) (refs []Reference, next cluster.Offset) {
 	next, room := req.Offset, req.MaxBytes
 	for _, b := range t[t.indexFrom(req.Offset):] {
 		ref, ok := b.at.For(req.Replica)
@@ -76,15 +76,15 @@ func (t referenceTable) find(req *ReadRequest, end cluster.Offset) (refs []Refer
 	return nil, end
 }
 
-// readReferences answers a follower that accepts bundle references instead of batch bytes. It reads the log end offset
+// readBundleReferences answers a follower that accepts bundle references instead of batch bytes. It reads the log end offset
 // together with the reference table, so no batch is sent before its reference is recorded.
-func (p *Partition) readReferences(req ReadRequest) (ReadResult, error) {
+func (p *Partition) readBundleReferences(req ReadRequest) (ReadResult, error) {
 	p.mu.Lock()
 	p.mu.references.trim(p.HighWatermark())
 	refs, next := p.mu.references.find(&req, p.mu.end)
 	p.mu.Unlock()
 	if len(refs) > 0 {
-		return p.withOffsets(req, p.bounds(), ReadResult{References: refs, NextOffset: next}), nil
+		return p.withWatermarks(req, p.bounds(), ReadResult{References: refs, NextOffset: next}), nil
 	}
 	req.below = &next
 	return p.readLocal(req)

@@ -21,7 +21,7 @@ func (p *Partition) LocalBytes() int64 { return p.log.Bytes() }
 // CopyBytes estimates how many bytes a new replica must fetch from this one. It excludes uploaded segments, because an empty
 // replica starts after them (see PrefersTier).
 func (p *Partition) CopyBytes() (bytes int64) {
-	if !p.continuesTier() {
+	if !p.hasRemotePrefix() {
 		return p.log.Bytes()
 	}
 	end := p.remoteEnd()

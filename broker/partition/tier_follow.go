@@ -15,7 +15,7 @@ import (
 // schema registry, which must answer while the store is down.
 func (p *Partition) PrefersTier() bool {
 	end := p.log.EndOffset()
-	return p.settings.Load().Tiered && p.cfg.Topic != cluster.SchemasTopic && end == p.log.LocalStartOffset() && p.remoteEnd() > max(end, p.catalogStart())
+	return p.settings.Load().Tiered && p.cfg.Topic != cluster.SchemasTopic && end == p.log.LocalStartOffset() && p.remoteEnd() > max(end, p.catalogLogStartOffset())
 }
 
 // RestartFromTier empties a follower's log and starts it at RemoteEndOffset, with the
@@ -26,31 +26,31 @@ func (p *Partition) RestartFromTier(ctx context.Context, epoch cluster.LeaderEpo
 	if err != nil {
 		return err
 	}
-	return p.restructureAsFollower(epoch, func() error {
-		if end := p.log.EndOffset(); state.End <= end && !p.contradictsTier(state) {
+	return p.changeFollowerLogAndCheckpoint(epoch, func() error {
+		if end := p.log.EndOffset(); state.End <= end && !p.divergesFromRemoteTier(state) {
 			return fmt.Errorf("%s: %w: this broker's catalog has no segment at offset %d yet", p.name, ErrRemote, end)
 		}
 		if p.cfg.Remote != nil && p.cfg.Remote.Repairing(p.cfg.TopicPartition, p.log.LocalStartOffset(), p.log.EndOffset()) {
 			return fmt.Errorf("%s: %w: the log stays until a bad object is uploaded again from it", p.name, ErrRemote)
 		}
-		return p.alignWithTierAndLog(state, slog.LevelInfo)
+		return p.alignWithTierAtLogLevel(state, slog.LevelInfo)
 	})
 }
 
-// continuesTier reports whether the local log continues records that are in the remote tier. The leader may then lack the
+// hasRemotePrefix reports whether the local log continues records that are in the remote tier. The leader may then lack the
 // older records too, so copying its log again would not recover a missed tombstone.
-func (p *Partition) continuesTier() bool {
-	return p.settings.Load().Tiered && p.remoteEnd() > p.catalogStart()
+func (p *Partition) hasRemotePrefix() bool {
+	return p.settings.Load().Tiered && p.remoteEnd() > p.catalogLogStartOffset()
 }
 
-// trimBound returns the offset below which local segments may be removed (P4): their records are either deleted, or tiering
+// localDeletionLimit returns the offset below which local segments may be removed (P4): their records are either deleted, or tiering
 // is enabled and this broker can read them from the remote tier.
-func (p *Partition) trimBound() cluster.Offset {
+func (p *Partition) localDeletionLimit() cluster.Offset {
 	start := p.log.StartOffset()
-	if p.cfg.Remote == nil || !p.settings.Load().Tiered || p.mayImport() || p.contradictsTier(RemoteState{}) {
+	if p.cfg.Remote == nil || !p.settings.Load().Tiered || p.mayNeedFullUpload() || p.divergesFromRemoteTier(RemoteState{}) {
 		return start
 	}
-	bound := p.reachableEnd()
+	bound := p.readableRemoteEndOffset()
 	if p.log.EndOffset() < p.remoteEnd() {
 		// A short log cannot be compared with the tier, and may end with uncommitted records.
 		bound = min(bound, p.HighWatermark())
@@ -58,9 +58,9 @@ func (p *Partition) trimBound() cluster.Offset {
 	return max(start, bound)
 }
 
-// reachableEnd returns the offset up to which this broker is known to be able to read the remote tier. It also starts
+// readableRemoteEndOffset returns the offset up to which this broker is known to be able to read the remote tier. It also starts
 // checking newly uploaded objects, for the next trim.
-func (p *Partition) reachableEnd() cluster.Offset {
+func (p *Partition) readableRemoteEndOffset() cluster.Offset {
 	if p.cfg.Remote == nil {
 		return 0
 	}

@@ -17,12 +17,12 @@ import (
 // because only the leader of this epoch may advance it.
 func (p *Partition) remoteState(ctx context.Context) (RemoteState, error) {
 	end := p.remoteEnd()
-	if !p.needsTier() {
+	if !p.needsRemoteState() {
 		return RemoteState{}, nil
 	}
 	state, err := p.cfg.Remote.State(ctx, p.cfg.TopicPartition)
 	if err != nil {
-		return RemoteState{}, p.remoteError(ctx, fmt.Errorf("state at %d: %w", end, err))
+		return RemoteState{}, p.mapRemoteError(ctx, fmt.Errorf("state at %d: %w", end, err))
 	}
 	if state.End < end {
 		return RemoteState{}, fmt.Errorf("%s: %w: state at %d, remote end offset %d", p.name, ErrRemote, state.End, end)
@@ -30,15 +30,15 @@ func (p *Partition) remoteState(ctx context.Context) (RemoteState, error) {
 	return state, nil
 }
 
-// needsTier reports whether a new leader must read its state from the object store (see remoteState).
-func (p *Partition) needsTier() bool {
+// needsRemoteState reports whether a new leader must read its state from the object store (see remoteState).
+func (p *Partition) needsRemoteState() bool {
 	end := p.remoteEnd()
-	return end > p.catalogStart() && (end > p.log.EndOffset() || p.contradictsTier(RemoteState{}) || p.lacksMarkersAt(end))
+	return end > p.catalogLogStartOffset() && (end > p.log.EndOffset() || p.divergesFromRemoteTier(RemoteState{}) || p.endsWithOpenTxnAt(end))
 }
 
-// lacksMarkersAt reports whether the log ends at remoteEnd with a transaction still open. That happens if a follower
+// endsWithOpenTxnAt reports whether the log ends at remoteEnd with a transaction still open. That happens if a follower
 // restarted its log there and was elected before it fetched anything.
-func (p *Partition) lacksMarkersAt(remoteEnd cluster.Offset) bool {
+func (p *Partition) endsWithOpenTxnAt(remoteEnd cluster.Offset) bool {
 	if remoteEnd != p.log.EndOffset() {
 		return false
 	}
@@ -48,8 +48,8 @@ func (p *Partition) lacksMarkersAt(remoteEnd cluster.Offset) bool {
 	return open
 }
 
-// catalogStart returns the catalog's log start offset if it has one, else the log's own.
-func (p *Partition) catalogStart() cluster.Offset {
+// catalogLogStartOffset returns the catalog's log start offset if it has one, else the log's own.
+func (p *Partition) catalogLogStartOffset() cluster.Offset {
 	start := p.log.StartOffset()
 	if p.cfg.Remote != nil {
 		if kept, known := p.cfg.Remote.LogStartOffset(p.cfg.TopicPartition); known {
@@ -62,29 +62,29 @@ func (p *Partition) catalogStart() cluster.Offset {
 // alignWithTier makes the log reach RemoteEndOffset and LogStartOffset (P7);
 // writeMu is held.
 func (p *Partition) alignWithTier(state RemoteState) error {
-	return p.alignWithTierAndLog(state, slog.LevelWarn)
+	return p.alignWithTierAtLogLevel(state, slog.LevelWarn)
 }
 
-// alignWithTierAndLog is alignWithTier, and logs at the given level if the log ends before the tier.
-func (p *Partition) alignWithTierAndLog(state RemoteState, level slog.Level) error {
+// alignWithTierAtLogLevel is alignWithTier, and logs at the given level if the log ends before the tier.
+func (p *Partition) alignWithTierAtLogLevel(state RemoteState, level slog.Level) error {
 	var err error
-	switch at := max(state.End, p.catalogStart()); {
+	switch at := max(state.End, p.catalogLogStartOffset()); {
 	case state.End > p.log.EndOffset():
 		p.cfg.Logger.Log(p.ctx, level, "log ends before its remote part: it starts again there",
 			"partition", p.name, "log_end_offset", p.log.EndOffset(), "remote_end_offset", state.End)
-		err = p.restartAt(state.End, state)
-	case !p.contradictsTier(state):
+		err = p.resetLogAt(state.End, state)
+	case !p.divergesFromRemoteTier(state):
 	case at < p.remoteEnd() || state.End > 0 && at > state.End:
 		err = fmt.Errorf("%s: %w: the catalog changed while the log was compared with it", p.name, ErrRemote)
 	default:
 		p.cfg.Logger.Warn("log has other leader epochs than the tier, as after an unclean election: it starts again at the tier's end",
 			"partition", p.name, "log_end_offset", p.log.EndOffset(), "remote_end_offset", at)
-		err = p.restartAt(at, state)
+		err = p.resetLogAt(at, state)
 	}
 	if err != nil {
 		return err
 	}
-	if err := p.restartIfBelowLogStart(p.catalogStart()); err != nil {
+	if err := p.restartIfBelowLogStart(p.catalogLogStartOffset()); err != nil {
 		return err
 	}
 	// Uploaded records are committed. But this log may lack a transaction marker that the uploader had, so its open
@@ -98,10 +98,10 @@ func (p *Partition) alignWithTierAndLog(state RemoteState, level slog.Level) err
 	return nil
 }
 
-// restoreMarkers writes the missing markers of the transactions that are open where a new leader restarts its log at
+// restoreTxnMarkers writes the missing markers of the transactions that are open where a new leader restarts its log at
 // RemoteEndOffset; writeMu is held. They ended before the upload (I6), so no coordinator will send their markers again. The
 // last remote object records their outcomes.
-func (p *Partition) restoreMarkers(state RemoteState, epoch cluster.LeaderEpoch) error {
+func (p *Partition) restoreTxnMarkers(state RemoteState, epoch cluster.LeaderEpoch) error {
 	if state.End != p.log.EndOffset() {
 		return nil
 	}
@@ -124,11 +124,11 @@ func (p *Partition) restoreMarkers(state RemoteState, epoch cluster.LeaderEpoch)
 	return nil
 }
 
-// contradictsTier reports whether the log and the tier hold different histories. Two
+// divergesFromRemoteTier reports whether the log and the tier hold different histories. Two
 // logs with the same epoch at an offset are equal up to there (I3), so it compares
 // them at the tier's end. The object's epochs in state, if any, overrule the catalog:
 // they also cover offsets that were lost after its last batch.
-func (p *Partition) contradictsTier(state RemoteState) bool {
+func (p *Partition) divergesFromRemoteTier(state RemoteState) bool {
 	if p.cfg.Remote == nil {
 		return false
 	}
@@ -136,19 +136,19 @@ func (p *Partition) contradictsTier(state RemoteState) bool {
 	if last == cluster.NoLeaderEpoch || end > p.log.EndOffset() {
 		return false
 	}
-	start := p.catalogStart()
-	if own, ok := p.epochAround(end-1, last); ok && end > start && own != last {
+	start := p.catalogLogStartOffset()
+	if own, ok := p.epochAtAllowingGaps(end-1, last); ok && end > start && own != last {
 		listed, _ := leaderepoch.FromEntries(state.Epochs).EpochAt(end - 1)
 		return state.End != end || own != listed
 	}
 	next := max(start, end)
-	own, ok := p.epochAround(next, last)
+	own, ok := p.epochAtAllowingGaps(next, last)
 	return ok && next < p.log.EndOffset() && own < last
 }
 
-// epochAround returns the leader epoch at an offset. A copy of a compacted log knows
+// epochAtAllowingGaps returns the leader epoch at an offset. A copy of a compacted log knows
 // only the epochs on both sides of a gap, so it returns want if that lies between them.
-func (p *Partition) epochAround(o cluster.Offset, want cluster.LeaderEpoch) (cluster.LeaderEpoch, bool) {
+func (p *Partition) epochAtAllowingGaps(o cluster.Offset, want cluster.LeaderEpoch) (cluster.LeaderEpoch, bool) {
 	own, ok := p.log.EpochAt(o)
 	if ok && own < want {
 		if after, err := p.log.FindBatch(o); err == nil && after.LeaderEpoch >= want {

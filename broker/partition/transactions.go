@@ -59,13 +59,13 @@ func (p *Partition) BeginVerification(w producerstate.TxnWrite) (producerstate.V
 	}
 	guard, err := p.verifications.Begin(p.log.Producers(), w, p.cfg.Now())
 	p.cfg.OnChange() // so that Sweep expires the verification
-	return guard, p.producerError(err)
+	return guard, p.mapProducerStateError(err)
 }
 
-// soleCopyOfTxn reports whether an append is part of a transaction and has no other
+// isUnreplicatedTxnWrite reports whether an append is part of a transaction and has no other
 // replica. Its ack then waits for a sync (P13). The coordinator's log is always synced, so
 // a power loss could otherwise keep a commit and lose its records or markers.
-func soleCopyOfTxn(r *role, records []byte) bool {
+func isUnreplicatedTxnWrite(r *role, records []byte) bool {
 	return len(r.ISR) == 1 && recordbatch.Batch(records).IsTransactional()
 }
 
@@ -91,8 +91,8 @@ func (p *Partition) endVerifications(req *AppendRequest) {
 	}
 }
 
-// producerError maps an error of broker/storage/producerstate to this package's errors.
-func (p *Partition) producerError(err error) error {
+// mapProducerStateError maps an error of broker/storage/producerstate to this package's errors.
+func (p *Partition) mapProducerStateError(err error) error {
 	switch {
 	case err == nil:
 		return nil
@@ -120,8 +120,8 @@ func (p *Partition) OpenTxns() (count int, oldest producerstate.OpenTxn) {
 	return p.mu.txns.Open, p.mu.txns.Oldest
 }
 
-// leadingMarkers returns the prefix of batches that consists only of control batches.
-func leadingMarkers(batches []byte) []byte {
+// leadingControlBatches returns the prefix of batches that consists only of control batches.
+func leadingControlBatches(batches []byte) []byte {
 	for rest := batches; ; {
 		b, more, err := recordbatch.First(rest)
 		if err != nil || !b.IsControl() {
@@ -131,26 +131,26 @@ func leadingMarkers(batches []byte) []byte {
 	}
 }
 
-// copyPauseMin is how long a follower must stop fetching before its copy of a compacted log counts as interrupted. During
+// compactedCopyInterruptedAfter is how long a follower must stop fetching before its copy of a compacted log counts as interrupted. During
 // shorter pauses the leader postpones compaction (see BeingCopied).
-const copyPauseMin = 10 * time.Second
+const compactedCopyInterruptedAfter = 10 * time.Second
 
-// copyStep records when, and under which epoch, a follower last fetched from the compacted
+// compactedCopyFetch records when, and under which epoch, a follower last fetched from the compacted
 // part of the leader's log.
-type copyStep struct {
+type compactedCopyFetch struct {
 	epoch cluster.LeaderEpoch
 	at    time.Time
 }
 
-// resumesCopyInTxn reports whether a follower continues an interrupted copy of a compacted
+// resumesCompactedCopyMidTxn reports whether a follower continues an interrupted copy of a compacted
 // log inside a transaction; writeMu is held. The marker may be gone by now, or on another
 // leader, although TombstonesBelow has not risen (P10).
-func (p *Partition) resumesCopyInTxn(f Fetched) bool {
+func (p *Partition) resumesCompactedCopyMidTxn(f Fetched) bool {
 	if f.Offset >= f.TombstonesBelow {
 		return false
 	}
 	last := p.lastCopyStep
-	p.lastCopyStep = copyStep{f.LeaderEpoch, time.Now()}
+	p.lastCopyStep = compactedCopyFetch{f.LeaderEpoch, time.Now()}
 	_, open := p.log.Producers().FirstUndecidedOffset()
-	return open && (last.at.IsZero() || last.epoch != f.LeaderEpoch || time.Since(last.at) > max(p.settings.Load().DeleteRetention, copyPauseMin))
+	return open && (last.at.IsZero() || last.epoch != f.LeaderEpoch || time.Since(last.at) > max(p.settings.Load().DeleteRetention, compactedCopyInterruptedAfter))
 }

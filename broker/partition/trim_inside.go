@@ -20,7 +20,7 @@ func (p *Partition) TrimWithinSegment(ctx context.Context, below cluster.Offset,
 	}
 	defer p.trimming.Store(false)
 	first := p.log.Segments()[0]
-	if below, freed = min(below, p.trimBound()), first.Bytes; below <= first.Base {
+	if below, freed = min(below, p.localDeletionLimit()), first.Bytes; below <= first.Base {
 		return 0, nil
 	}
 	if below < first.Next {
@@ -70,12 +70,12 @@ func (p *Partition) rewriteFirstSegmentFrom(from cluster.Offset) error {
 		return err
 	})
 	if err != nil {
-		return p.rewriteError(err)
+		return p.handleRewriteError(err)
 	}
 	defer func() { _ = suffix.Abort() }() // the next locallog.Open removes leftover files
 	p.structure.Lock()
 	defer p.structure.Unlock()
-	if p.trimBound() < from {
+	if p.localDeletionLimit() < from {
 		return locallog.ErrSourceChanged
 	}
 	return p.publishRewrite(suffix, 0)

@@ -32,7 +32,7 @@ func (p *Partition) TruncateToLeader(epoch cluster.LeaderEpoch, d Divergence) er
 	if d.EndOffset < 0 {
 		return fmt.Errorf("%s: %w: the leader diverges at %d", p.name, ErrOffsetOutOfRange, d.EndOffset)
 	}
-	return p.restructureAsFollower(epoch, func() error {
+	return p.changeFollowerLogAndCheckpoint(epoch, func() error {
 		to := d.EndOffset
 		if _, own, ok := p.log.EpochEnd(d.LeaderEpoch); ok {
 			to = min(to, own)
@@ -45,43 +45,43 @@ func (p *Partition) TruncateToLeader(epoch cluster.LeaderEpoch, d Divergence) er
 // empty, at the leader's log start offset. It refuses to discard records at or above
 // that offset. Only a divergence can show that those are wrong.
 func (p *Partition) RestartAtLogStart(epoch cluster.LeaderEpoch, leaderStart cluster.Offset) error {
-	return p.restructureAsFollower(epoch, func() error {
+	return p.changeFollowerLogAndCheckpoint(epoch, func() error {
 		b := p.bounds()
 		if leaderStart < 0 || leaderStart == b.end || leaderStart < b.end && b.start < b.end {
 			return fmt.Errorf("%s: %w: the leader refuses offset %d, though its log starts at %d", p.name, ErrOffsetOutOfRange, b.end, leaderStart)
 		}
 		p.cfg.Logger.Info("follower starts again at the leader's log start offset", "partition", p.name, "log_end_offset", b.end, "log_start_offset", leaderStart)
-		return p.emptyAt(leaderStart)
+		return p.resetLogAndStartOffset(leaderStart)
 	})
 }
 
 // Refetch removes a follower's records from a lost segment on, so that it fetches the
 // segment again. The replica must be in neither the ISR nor the ELR.
 func (p *Partition) Refetch(epoch cluster.LeaderEpoch, from cluster.Offset) error {
-	return p.restructureAsFollower(epoch, func() error {
+	return p.changeFollowerLogAndCheckpoint(epoch, func() error {
 		p.cfg.Logger.Warn("follower has lost a segment and copies the log again from there", "partition", p.name, "from", from)
 		if from < p.log.LocalStartOffset() {
-			return p.emptyAt(from)
+			return p.resetLogAndStartOffset(from)
 		}
 		return p.shortenLog(from)
 	})
 }
 
-// restructureAsFollower runs fn with all of the writer's locks, if the replica follows under
+// changeFollowerLogAndCheckpoint runs fn with all of the writer's locks, if the replica follows under
 // the epoch. It then persists a log start offset that fn has moved.
-func (p *Partition) restructureAsFollower(epoch cluster.LeaderEpoch, fn func() error) error {
+func (p *Partition) changeFollowerLogAndCheckpoint(epoch cluster.LeaderEpoch, fn func() error) error {
 	p.startMu.Lock()
 	defer p.startMu.Unlock()
 	defer p.cfg.OnChange()
 	before := p.log.StartOffset()
-	if err := p.asFollower(epoch, fn); err != nil || p.log.StartOffset() == before {
+	if err := p.withFollowerLocks(epoch, fn); err != nil || p.log.StartOffset() == before {
 		return err
 	}
 	// Checkpoint without the structure lock: the write may wait for a move, which needs that lock.
 	return p.checkpointLogStart(p.ctx, p.log.StartOffset())
 }
 
-func (p *Partition) asFollower(epoch cluster.LeaderEpoch, fn func() error) error {
+func (p *Partition) withFollowerLocks(epoch cluster.LeaderEpoch, fn func() error) error {
 	p.structure.Lock()
 	defer p.structure.Unlock()
 	p.writeMu.Lock()
@@ -102,7 +102,7 @@ func (p *Partition) truncateTo(to cluster.Offset) error {
 	switch {
 	case to >= b.highWatermark:
 	case p.settings.Load().CleanupPolicy.Compact():
-		// Such a truncation is normal (see divergesInGap). The controller warns of an unclean election.
+		// Such a truncation is normal (see findDivergenceInCompactedGap). The controller warns of an unclean election.
 		message = "follower removes records that the leader's compacted log does not have"
 	default:
 		level, message = slog.LevelWarn, "follower removes committed records that the leader does not have, as after an unclean election"
@@ -115,7 +115,7 @@ func (p *Partition) truncateTo(to cluster.Offset) error {
 func (p *Partition) shortenLog(to cluster.Offset) error {
 	b := p.bounds()
 	if to < b.start {
-		return p.restartAt(b.start, RemoteState{})
+		return p.resetLogAt(b.start, RemoteState{})
 	}
 	to, err := p.BatchBase(to)
 	if err != nil {
@@ -130,7 +130,7 @@ func (p *Partition) shortenLog(to cluster.Offset) error {
 		return err
 	}
 	if p.log.EndOffset() < b.start {
-		return p.restartAt(b.start, RemoteState{})
+		return p.resetLogAt(b.start, RemoteState{})
 	}
 	if !p.hasLed {
 		return nil
@@ -140,16 +140,16 @@ func (p *Partition) shortenLog(to cluster.Offset) error {
 	return p.afterRoll(p.log.Roll())
 }
 
-// restartAt empties the log and continues it at end, which may be below the present
+// resetLogAt empties the log and continues it at end, which may be below the present
 // one; structure and writeMu are held.
-func (p *Partition) restartAt(end cluster.Offset, state RemoteState) error {
+func (p *Partition) resetLogAt(end cluster.Offset, state RemoteState) error {
 	return p.runTruncation(Checkpoints{noOffsetCap, 0, end}, func(log *locallog.Log) error {
 		return log.Reset(end, state.Epochs, state.ProducerSnapshot)
 	})
 }
 
-// emptyAt empties the log and moves its start, up or down. It runs inside restructureAsFollower.
-func (p *Partition) emptyAt(start cluster.Offset) error {
+// resetLogAndStartOffset empties the log and moves its start, up or down. It runs inside changeFollowerLogAndCheckpoint.
+func (p *Partition) resetLogAndStartOffset(start cluster.Offset) error {
 	return p.runTruncation(Checkpoints{start, 0, start}, func(log *locallog.Log) error {
 		err := log.Reset(start, nil, nil)
 		if err == nil {

@@ -46,20 +46,20 @@ func (q *Queue) Acquire(h LockHolder, o Candidates, now time.Time) []Delivery {
 		return nil
 	}
 	defer q.mergeRuns()
-	t := acquisition{q: q, exact: o.Exact, responseHasRecords: o.ResponseHasRecords, softLimit: o.MaxRecords, hardLimit: math.MaxInt64, newRecordsMax: q.newRecordsMax()}
+	t := acquisition{q: q, exact: o.Exact, responseHasRecords: o.ResponseHasRecords, softLimit: o.MaxRecords, hardLimit: math.MaxInt64, newRecordsMax: q.firstDeliveriesAllowed()}
 	if o.Exact {
 		t.hardLimit = o.MaxRecords
 	}
 	at, whole := o.First, true
 	for _, b := range o.Batches {
-		q.skipRange(at, b.First)
+		q.markAvailableRangeDone(at, b.First)
 		if whole = t.taken < t.softLimit && t.acquireBatch(max(at, b.First), b.End); !whole {
 			break
 		}
 		at = b.End
 	}
 	if whole {
-		q.skipRange(at, o.End)
+		q.markAvailableRangeDone(at, o.End)
 	}
 	for _, d := range t.deliveries {
 		for r := range q.runsBetween(d.First, d.End) {

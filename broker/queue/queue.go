@@ -139,15 +139,15 @@ func (q *Queue) NextDeliverable() cluster.Offset {
 			return r.first
 		}
 	}
-	if q.newRecordsMax() > 0 {
+	if q.firstDeliveriesAllowed() > 0 {
 		return q.end()
 	}
 	return cluster.NoOffset
 }
 
-// newRecordsMax returns how many more records may be delivered for the first time. Finished records
+// firstDeliveriesAllowed returns how many more records may be delivered for the first time. Finished records
 // do not count against the limit, so a slow record does not block later ones.
-func (q *Queue) newRecordsMax() int64 {
+func (q *Queue) firstDeliveriesAllowed() int64 {
 	if len(q.runs) >= 2*q.Settings.MaxRecordLocks {
 		return 0
 	}
@@ -220,13 +220,13 @@ func (q *Queue) stopRetrying(r *offsetRun, cause group.RunState) {
 // Trim marks the offsets below logStart as done. Locked records keep their locks, and pending dead letters are still written.
 func (q *Queue) Trim(logStart cluster.Offset) {
 	if logStart > q.start {
-		q.Counts.Expired += q.skipRange(q.start, logStart)
+		q.Counts.Expired += q.markAvailableRangeDone(q.start, logStart)
 		q.mergeRuns()
 	}
 }
 
-// skipRange marks the available offsets in [first, end) as done, and returns how many there were.
-func (q *Queue) skipRange(first, end cluster.Offset) (skipped int64) {
+// markAvailableRangeDone marks the available offsets in [first, end) as done, and returns how many there were.
+func (q *Queue) markAvailableRangeDone(first, end cluster.Offset) (skipped int64) {
 	for r := range q.runsBetween(first, end) {
 		if r.isAvailable() {
 			skipped += r.size()

@@ -72,11 +72,11 @@ type reply struct {
 	bytes []byte
 }
 
-var errFailed = errors.New("the broker could not carry out the call")
+var errCallFailed = errors.New("the broker could not carry out the call")
 
 // replyErrors lists the errors that a reply can carry. The index is sent on the wire, so new ones go at the end.
 var replyErrors = []error{
-	nil, errFailed, partition.ErrNotLeader, partition.ErrStorage, queue.ErrNotHeld, queue.ErrNoRenewal,
+	nil, errCallFailed, partition.ErrNotLeader, partition.ErrStorage, queue.ErrNotHeld, queue.ErrNoRenewal,
 	group.ErrQueueNotFound, group.ErrQueueFenced, group.ErrQueueLeaderFenced, errBatchRefused,
 }
 
@@ -89,11 +89,11 @@ type remoteError struct {
 func (e remoteError) Error() string { return e.text }
 func (e remoteError) Unwrap() error { return e.error }
 
-func appendSpan(b []byte, s queue.OffsetRange) []byte {
+func appendOffsetRange(b []byte, s queue.OffsetRange) []byte {
 	return varint.Int(varint.Int(b, int64(s.First)), int64(s.End-s.First))
 }
 
-func readSpan(in *varint.Reader) queue.OffsetRange {
+func readOffsetRange(in *varint.Reader) queue.OffsetRange {
 	first := cluster.Offset(in.Int())
 	return queue.OffsetRange{First: first, End: first + cluster.Offset(in.Int())}
 }
@@ -108,15 +108,15 @@ func (c call) appendTo(b []byte) []byte {
 	b = append(varint.String(append(b, byte(c.kind)), c.key.Group), c.key.Topic[:]...)
 	b = varint.Int(varint.Int(b, int64(c.key.Partition)), int64(c.epoch))
 	b = varint.Int(varint.String(b, c.member), c.number)
-	b = varint.Bool(varint.Int(appendSpan(b, c.offer.OffsetRange), c.offer.MaxRecords), c.offer.Exact)
+	b = varint.Bool(varint.Int(appendOffsetRange(b, c.offer.OffsetRange), c.offer.MaxRecords), c.offer.Exact)
 	b = varint.Bool(b, c.offer.ResponseHasRecords)
 	b = varint.Uint(b, uint64(len(c.offer.Batches)))
 	for _, s := range c.offer.Batches {
-		b = appendSpan(b, s)
+		b = appendOffsetRange(b, s)
 	}
 	b = varint.Uint(b, uint64(len(c.acks)))
 	for _, a := range c.acks {
-		b = append(appendSpan(b, a.OffsetRange), byte(a.Type))
+		b = append(appendOffsetRange(b, a.OffsetRange), byte(a.Type))
 	}
 	return appendBytes(b, c.bytes)
 }
@@ -124,13 +124,13 @@ func (c call) appendTo(b []byte) []byte {
 func readCall(in *varint.Reader) call {
 	c := call{
 		kind: callKind(in.Byte()), key: group.QueueKey{Group: in.String(), Topic: in.ID(), Partition: in.Int32()}, epoch: cluster.LeaderEpoch(in.Int32()),
-		member: in.String(), number: in.Int(), offer: queue.Candidates{OffsetRange: readSpan(in), MaxRecords: in.Int(), Exact: in.Bool(), ResponseHasRecords: in.Bool()},
+		member: in.String(), number: in.Int(), offer: queue.Candidates{OffsetRange: readOffsetRange(in), MaxRecords: in.Int(), Exact: in.Bool(), ResponseHasRecords: in.Bool()},
 	}
 	for range in.Count(2) {
-		c.offer.Batches = append(c.offer.Batches, readSpan(in))
+		c.offer.Batches = append(c.offer.Batches, readOffsetRange(in))
 	}
 	for range in.Count(3) {
-		c.acks = append(c.acks, queue.Ack{OffsetRange: readSpan(in), Type: queue.AckType(in.Byte())})
+		c.acks = append(c.acks, queue.Ack{OffsetRange: readOffsetRange(in), Type: queue.AckType(in.Byte())})
 	}
 	c.bytes = readBytes(in)
 	return c
@@ -145,23 +145,23 @@ func (r reply) appendTo(b []byte) []byte {
 	}
 	b = varint.Uint(varint.Uint(varint.Int(b, int64(r.next)), r.sequence), uint64(len(r.deliveries)))
 	for _, d := range r.deliveries {
-		b = varint.Int(appendSpan(b, d.OffsetRange), int64(d.Count))
+		b = varint.Int(appendOffsetRange(b, d.OffsetRange), int64(d.Count))
 	}
 	return appendBytes(b, r.bytes)
 }
 
 func readReply(in *varint.Reader) (r reply) {
 	if code := int(in.Byte()); code >= len(replyErrors) {
-		r.err = remoteError{errFailed, in.String()}
+		r.err = remoteError{errCallFailed, in.String()}
 	} else if code > 0 {
 		r.err = remoteError{replyErrors[code], in.String()}
 	}
 	r.next, r.sequence = cluster.Offset(in.Int()), in.Uint()
 	for range in.Count(3) {
-		r.deliveries = append(r.deliveries, queue.Delivery{OffsetRange: readSpan(in), Count: in.Int16()})
+		r.deliveries = append(r.deliveries, queue.Delivery{OffsetRange: readOffsetRange(in), Count: in.Int16()})
 	}
 	if r.bytes = readBytes(in); in.Failed() {
-		return reply{err: errFailed}
+		return reply{err: errCallFailed}
 	}
 	return r
 }
@@ -293,6 +293,6 @@ func (q *Queues) serveBlocking(ctx context.Context, c call) reply {
 	case kindAppend:
 		return reply{err: q.appendDeadLetters(ctx, partitionOf(c.key), c.bytes)}
 	default:
-		return reply{err: errFailed}
+		return reply{err: errCallFailed}
 	}
 }

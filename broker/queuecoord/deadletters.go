@@ -63,7 +63,7 @@ func (o *leaderQueue) writeDeadLetters() {
 		if settings.DeadLetterTopic != "" {
 			l, err = o.writeDeadLetterBatch(img, settings, runs)
 		} else {
-			l, err = o.findDropped(runs)
+			l, err = o.separateDroppedFromGaps(runs)
 		}
 		o.mu.Lock()
 		if state == o.state {
@@ -74,7 +74,7 @@ func (o *leaderQueue) writeDeadLetters() {
 			for _, s := range l.covered {
 				state.FinishDeadLetters(s.First, s.End, settings.DeadLetterTopic != "")
 			}
-			o.afterChange()
+			o.notifyAndScheduleSave()
 		}
 		o.mu.Unlock()
 		if err == nil {
@@ -141,7 +141,7 @@ func (o *leaderQueue) writeDeadLetterBatch(img *image.Image, s group.ShareSettin
 		if count == 0 {
 			return l, nil
 		}
-		switch err := o.q.callLeader(to, call{kind: kindAppend, key: keyOf("", to), bytes: l.batch.Build()}).Wait(o.ctx); {
+		switch err := o.q.callLeader(to, call{kind: kindAppend, key: queueKeyOf("", to), bytes: l.batch.Build()}).Wait(o.ctx); {
 		case err == nil:
 			return l, nil
 		case errors.Is(err, errBatchRefused) && count > 1:
@@ -155,8 +155,8 @@ func (o *leaderQueue) writeDeadLetterBatch(img *image.Image, s group.ShareSettin
 	}
 }
 
-// findDropped separates dropped records from compaction gaps, for a group without a dead-letter topic.
-func (o *leaderQueue) findDropped(runs []group.Run) (deadLetterBatch, error) {
+// separateDroppedFromGaps separates dropped records from compaction gaps, for a group without a dead-letter topic.
+func (o *leaderQueue) separateDroppedFromGaps(runs []group.Run) (deadLetterBatch, error) {
 	ctx, cancel := context.WithTimeout(o.ctx, remoteReadTimeout)
 	defer cancel()
 	l := deadLetterBatch{o: o, reads: o.topicIsCompacted()}
@@ -198,9 +198,9 @@ func (l *deadLetterBatch) fill(ctx context.Context, runs []group.Run) (unreadabl
 				break
 			}
 			if gap {
-				l.gaps = appendOffset(l.gaps, at)
+				l.gaps = addOffsetToRanges(l.gaps, at)
 			} else if l.batch == nil || l.add(r, at, source) {
-				l.covered = appendOffset(l.covered, at)
+				l.covered = addOffsetToRanges(l.covered, at)
 			} else {
 				return unreadable
 			}
@@ -209,7 +209,7 @@ func (l *deadLetterBatch) fill(ctx context.Context, runs []group.Run) (unreadabl
 	return unreadable
 }
 
-func appendOffset(spans []queue.OffsetRange, at cluster.Offset) []queue.OffsetRange {
+func addOffsetToRanges(spans []queue.OffsetRange, at cluster.Offset) []queue.OffsetRange {
 	if last := len(spans) - 1; last >= 0 && spans[last].End == at {
 		spans[last].End++
 		return spans

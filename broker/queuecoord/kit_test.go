@@ -141,7 +141,7 @@ func (k *kit) elect() {
 	k.apply(command.PartitionsChanged{Topic: k.key().Topic, Changes: []command.PartitionChange{{PartitionEpoch: 1, Leader: self, LeaderEpoch: 1, ISR: alone}}})
 }
 
-func (k *kit) key() group.QueueKey { return keyOf("g", k.jobs.TopicPartition()) }
+func (k *kit) key() group.QueueKey { return queueKeyOf("g", k.jobs.TopicPartition()) }
 
 func (k *kit) locked(change func()) {
 	k.mu.Lock()

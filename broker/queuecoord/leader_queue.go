@@ -141,7 +141,7 @@ func (o *leaderQueue) serve(from *caller, c call, answer func(reply)) {
 		o.state.Trim(o.replica.LogStartOffset())
 		r.deliveries = o.state.Acquire(holder, c.offer, now)
 	}
-	o.afterChange()
+	o.notifyAndScheduleSave()
 	if c.kind != kindAcquire && r.err == nil && o.state.Version() > o.savedVersion && !planted.On(planted.AcceptBeforeSave) {
 		o.awaitingSave = append(o.awaitingSave, replyAwaitingSave{o.state.Version(), answer})
 		return
@@ -158,8 +158,8 @@ func (o *leaderQueue) stopCause() error {
 	return partition.ErrNotLeader
 }
 
-// afterChange notifies watchers, schedules a save and resets the timer, as needed. The caller holds o.mu.
-func (o *leaderQueue) afterChange() {
+// notifyAndScheduleSave notifies watchers, schedules a save and resets the timer, as needed. The caller holds o.mu.
+func (o *leaderQueue) notifyAndScheduleSave() {
 	next := cluster.NoOffset
 	if o.loaded && o.coordinatorErr == nil {
 		next = o.state.NextDeliverable()
@@ -190,7 +190,7 @@ func (o *leaderQueue) tick() {
 	defer o.mu.Unlock()
 	if o.due = (time.Time{}); o.ctx.Err() == nil {
 		o.state.Tick(time.Now())
-		o.afterChange()
+		o.notifyAndScheduleSave()
 	}
 }
 
@@ -212,7 +212,7 @@ func (o *leaderQueue) dropCaller(from *caller) {
 	o.unwatch(func(w watcherKey) bool { return w.from == from })
 	if o.state != nil {
 		o.state.ReleaseHeldBy(queue.LockHolder{CallerID: from.via}, time.Now())
-		o.afterChange()
+		o.notifyAndScheduleSave()
 	}
 }
 
@@ -233,11 +233,11 @@ func (o *leaderQueue) applyImage(img *image.Image) {
 		o.loaded = false
 		chans.Signal(o.work)
 	}
-	o.afterChange()
+	o.notifyAndScheduleSave()
 }
 
-// answerSaved answers the calls that waited for a version up to o.savedVersion, with o.mu held.
-func (o *leaderQueue) answerSaved(err error) {
+// answerCallsAwaitingSave answers the calls that waited for a version up to o.savedVersion, with o.mu held.
+func (o *leaderQueue) answerCallsAwaitingSave(err error) {
 	o.awaitingSave = slices.DeleteFunc(o.awaitingSave, func(u replyAwaitingSave) bool {
 		if err == nil && u.version > o.savedVersion {
 			return false
@@ -263,7 +263,7 @@ func (o *leaderQueue) removeIfDone() bool {
 		o.timer.Stop()
 	}
 	o.unwatch(func(watcherKey) bool { return true })
-	o.answerSaved(o.stopCause())
+	o.answerCallsAwaitingSave(o.stopCause())
 	o.resumeCalls(len(o.checks), o.stopCause())
 	return true
 }

@@ -19,9 +19,9 @@ const (
 )
 
 // Refresh waits until the partition leaders have applied the reset or deletion of the given queues. A leader that does not
-// answer in time applies it at its next save, or within checkInterval.
+// answer in time applies it at its next save, or within stateEpochCheckInterval.
 func (q *Queues) Refresh(ctx context.Context, queues []group.StoredQueue) {
-	ctx, cancel := context.WithTimeout(ctx, 2*overdueAfter)
+	ctx, cancel := context.WithTimeout(ctx, 2*coordinatorOverdueAfter)
 	defer cancel()
 	q.notifyLeaders(ctx, kindRefresh, queues)
 }
@@ -65,7 +65,7 @@ func (q *Queues) queuesToLoad(img *image.Image) (due []group.StoredQueue, comple
 		return nil, true
 	}
 	add := func(s group.StoredQueue) {
-		if leader, epoch := leaderOf(img, partitionOf(s.QueueKey)); leader != cluster.NoBroker && needsLoad(s.Queue, epoch) {
+		if leader, epoch := leaderOf(img, partitionOf(s.QueueKey)); leader != cluster.NoBroker && leaderMustLoadQueue(s.Queue, epoch) {
 			due = append(due, group.StoredQueue{QueueKey: s.QueueKey})
 		}
 	}
@@ -78,8 +78,8 @@ func (q *Queues) queuesToLoad(img *image.Image) (due []group.StoredQueue, comple
 	return due, complete
 }
 
-// needsLoad reports whether the leader of an epoch has work on a queue: to truncate it where the log
+// leaderMustLoadQueue reports whether the leader of an epoch has work on a queue: to truncate it where the log
 // has lost records, or to write dead letters. A queue without a start offset waits for a member.
-func needsLoad(s group.Queue, epoch cluster.LeaderEpoch) bool {
+func leaderMustLoadQueue(s group.Queue, epoch cluster.LeaderEpoch) bool {
 	return s.Start != cluster.NoOffset && (max(s.LeaderEpoch, s.SavedEpoch) < epoch || len(deadLetterRuns(s)) > 0)
 }

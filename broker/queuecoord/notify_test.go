@@ -54,7 +54,7 @@ func TestALeaderThatWasNotToldFindsOut(t *testing.T) {
 		k.locked(func() { k.stored = resetTo1 })
 		k.is("1-1#1", k.fetch(k.session("new"))) // V4
 		k.locked(func() { k.stored = deleted })
-		<-time.After(checkInterval + time.Second)
+		<-time.After(stateEpochCheckInterval + time.Second)
 		require.Empty(k, k.q.Snapshot(""))
 	})
 }

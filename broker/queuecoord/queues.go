@@ -176,7 +176,7 @@ func leaderOf(img *image.Image, tp cluster.TopicPartition) (cluster.BrokerID, cl
 	return cluster.NoBroker, cluster.NoLeaderEpoch
 }
 
-func keyOf(groupID string, tp cluster.TopicPartition) group.QueueKey {
+func queueKeyOf(groupID string, tp cluster.TopicPartition) group.QueueKey {
 	return group.QueueKey{Group: groupID, Topic: tp.Topic, Partition: tp.Partition}
 }
 

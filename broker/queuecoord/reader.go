@@ -17,9 +17,9 @@ import (
 )
 
 const (
-	// localBytesMax and remoteBytesMax bound one read of each tier.
-	localBytesMax  = 4 << 20
-	remoteBytesMax = 1 << 20
+	// localReadBytesMax and remoteReadBytesMax bound one read of each tier.
+	localReadBytesMax  = 4 << 20
+	remoteReadBytesMax = 1 << 20
 	// remoteReadTTL is how long an unused remote read result keeps its files in the cache.
 	remoteReadTTL = 10 * time.Second
 	// remoteReadTimeout bounds a remote read.
@@ -216,7 +216,7 @@ func (t *partitionReader) acquire(ctx context.Context, f *Fetch, want FetchLimit
 		defer t.mu.Unlock()
 		return Records{}, t.err
 	}
-	req, p, err := readRequest(t.next, min(want.Bytes, localBytesMax), t.readCommitted), t.remote, t.remoteErr
+	req, p, err := readRequest(t.next, min(want.Bytes, localReadBytesMax), t.readCommitted), t.remote, t.remoteErr
 	if t.remoteErr = nil; p != nil && p.First <= t.next && t.next < p.End && p.readCommitted == t.readCommitted {
 		t.expiry.Stop()
 		t.remote = nil
@@ -234,7 +234,7 @@ func (t *partitionReader) acquire(ctx context.Context, f *Fetch, want FetchLimit
 	if p == nil {
 		return Records{}, err
 	}
-	defer t.keepOrRelease(p)
+	defer t.cacheOrReleaseRead(p)
 	offer := p.candidates(req.Offset, want)
 	if offer.First == offer.End && len(p.batches) > 0 { // the response is full
 		return Records{}, nil
@@ -254,9 +254,9 @@ func (t *partitionReader) acquire(ctx context.Context, f *Fetch, want FetchLimit
 	return Records{}, nil
 }
 
-// keepOrRelease caches p if it is a remote read with undelivered records, and releases it otherwise. Caching lets the object
+// cacheOrReleaseRead caches p if it is a remote read with undelivered records, and releases it otherwise. Caching lets the object
 // store be read once and sequentially.
-func (t *partitionReader) keepOrRelease(p *indexedRead) {
+func (t *partitionReader) cacheOrReleaseRead(p *indexedRead) {
 	kept := false
 	t.update(func() {
 		if kept = p.read.Tier == partition.Remote && t.remote == nil && t.next < p.End; kept {
@@ -284,7 +284,7 @@ func (t *partitionReader) readLocal(req partition.ReadRequest, records int64) (*
 	t.q.spawn(func() {
 		ctx, cancel := context.WithTimeout(t.q.ctx, remoteReadTimeout)
 		defer cancel()
-		req.MaxBytes = remoteBytesMax
+		req.MaxBytes = remoteReadBytesMax
 		p, err := t.q.readRemote(ctx, t.replica, req)
 		if errors.Is(err, partition.ErrOffsetOutOfRange) || ctx.Err() != nil {
 			err = nil // the next fetch tries again

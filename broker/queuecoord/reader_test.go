@@ -30,7 +30,7 @@ func TestAHungDiskDoesNotHoldTheLockOfAReader(t *testing.T) {
 			regions := []disk.Region{{Handle: disk.NewHandle(file, func(error) { closed = true })}}
 			reader := &partitionReader{q: &Queues{ctx: t.Context()}}
 			go func() {
-				reader.keepOrRelease(&indexedRead{OffsetRange: queue.OffsetRange{End: 1}, read: partition.ReadResult{Tier: tier, Regions: regions}})
+				reader.cacheOrReleaseRead(&indexedRead{OffsetRange: queue.OffsetRange{End: 1}, read: partition.ReadResult{Tier: tier, Regions: regions}})
 				reader.applyReply(reply{err: partition.ErrNotLeader})
 			}()
 			synctest.Wait()

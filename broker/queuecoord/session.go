@@ -85,11 +85,11 @@ func (s *Session) open(conn context.Context) error {
 			s.closeLocked()
 		}
 	})
-	return s.updateCharge(conn.Done())
+	return s.updateConnectionUsage(conn.Done())
 }
 
-// updateCharge counts the session against conn's limits, and closes the session if it exceeds one. The caller holds s.mu.
-func (s *Session) updateCharge(conn connectionID) error {
+// updateConnectionUsage counts the session against conn's limits, and closes the session if it exceeds one. The caller holds s.mu.
+func (s *Session) updateConnectionUsage(conn connectionID) error {
 	next := sessionCharge{conn, sessionUsage{1, len(s.key.group) + sessionEntryBytes*(1+max(len(s.slots), len(s.used)))}}
 	if next == s.charge {
 		return nil
@@ -112,7 +112,7 @@ func (s *Session) reset() {
 		s.detach()
 	}
 	for _, slot := range s.slots {
-		slot.releaseReader()
+		slot.releasePartitionReader()
 	}
 	s.slots, s.order, s.incompleteAt = map[cluster.TopicPartition]*sessionSlot{}, nil, nil
 }
@@ -166,7 +166,7 @@ func (s *Session) closeLocked() {
 
 func (s *Session) release(tp cluster.TopicPartition) {
 	leader, _ := leaderOf(s.q.cfg.Watch.Image(), tp)
-	s.q.sendCall(leader, call{kind: kindLeave, key: keyOf(s.key.group, tp), member: s.key.member}, nil)
+	s.q.sendCall(leader, call{kind: kindLeave, key: queueKeyOf(s.key.group, tp), member: s.key.member}, nil)
 }
 
 // Update adds and forgets partitions, and returns those to fetch, in order. It fails with
@@ -185,7 +185,7 @@ func (s *Session) Update(add, forget []cluster.TopicPartition) ([]cluster.TopicP
 	most := len(s.slots)
 	drop := func(tp cluster.TopicPartition) {
 		if slot := s.slots[tp]; slot != nil {
-			slot.releaseReader()
+			slot.releasePartitionReader()
 			delete(s.slots, tp)
 		}
 	}
@@ -206,7 +206,7 @@ func (s *Session) Update(add, forget []cluster.TopicPartition) ([]cluster.TopicP
 	if len(s.slots) < most { // copy both, because a map and a slice keep the memory of deleted entries
 		s.slots, s.order = maps.Collect(maps.All(s.slots)), slices.Collect(slices.Values(slices.DeleteFunc(s.order, dropped)))
 	}
-	return named, s.updateCharge(s.charge.conn)
+	return named, s.updateConnectionUsage(s.charge.conn)
 }
 
 // unknownPartitionsMax bounds a session's partitions that are missing from this broker's metadata,
@@ -217,7 +217,7 @@ const unknownPartitionsMax = 64
 // Acknowledge sends a member's acknowledgements for one partition to its leader. They take
 // effect before any later fetch of the session.
 func (s *Session) Acknowledge(tp cluster.TopicPartition, acks []queue.Ack) PendingCall {
-	return s.q.callLeader(tp, call{kind: kindAcknowledge, key: keyOf(s.key.group, tp), member: s.key.member, acks: acks})
+	return s.q.callLeader(tp, call{kind: kindAcknowledge, key: queueKeyOf(s.key.group, tp), member: s.key.member, acks: acks})
 }
 
 // sessionSlot is a share session's state for one partition. Session.mu guards it.
@@ -227,7 +227,7 @@ type sessionSlot struct {
 	checked *bool
 }
 
-func (s *sessionSlot) releaseReader() {
+func (s *sessionSlot) releasePartitionReader() {
 	if s.reader != nil {
 		s.reader.close()
 	}
@@ -246,8 +246,8 @@ func (s *Session) openSlot(tp cluster.TopicPartition) (sessionSlot, error) {
 	if at.reader != nil && at.reader.terminalErr() == nil {
 		return *at, nil
 	}
-	at.releaseReader()
-	t, err := s.q.openReader(keyOf(s.key.group, tp))
+	at.releasePartitionReader()
+	t, err := s.q.openReader(queueKeyOf(s.key.group, tp))
 	if err != nil {
 		return sessionSlot{}, err
 	}

@@ -39,7 +39,7 @@ func (q *Queues) Snapshot(groupID string) (all []Status) {
 		o.mu.Lock()
 		if o.state != nil && o.ctx.Err() == nil && (groupID == "" || groupID == o.key.Group) {
 			o.state.Trim(o.replica.LogStartOffset())
-			o.afterChange()
+			o.notifyAndScheduleSave()
 			all = append(all, Status{o.key, o.state.Summary(), text(o.deadLetterErr), text(o.coordinatorErr)})
 		}
 		o.mu.Unlock()

@@ -17,17 +17,17 @@ const (
 	// The back-off before a retry doubles from backoffMin to backoffMax. A metadata change ends the wait.
 	backoffMin = 2 * time.Millisecond
 	backoffMax = 200 * time.Millisecond
-	// overdueAfter is how long the coordinator may take before deliveries stop.
-	overdueAfter = time.Second
-	// checkInterval is how often a leader asks the coordinator whether it missed a queue's reset or deletion.
-	checkInterval = 30 * time.Second
+	// coordinatorOverdueAfter is how long the coordinator may take before deliveries stop.
+	coordinatorOverdueAfter = time.Second
+	// stateEpochCheckInterval is how often a leader asks the coordinator whether it missed a queue's reset or deletion.
+	stateEpochCheckInterval = 30 * time.Second
 )
 
-var errOverdue = errors.New("the group's coordinator has not answered yet")
+var errCoordinatorOverdue = errors.New("the group's coordinator has not answered yet")
 
 // run keeps the stored queue up to date until the leaderQueue is removed (V3).
 func (o *leaderQueue) run() {
-	check := time.NewTicker(checkInterval)
+	check := time.NewTicker(stateEpochCheckInterval)
 	defer check.Stop()
 	for failures := 0; ; {
 		_, changed := o.q.image()
@@ -75,7 +75,7 @@ func (o *leaderQueue) suspendDeliveries(err error) {
 	if errors.Is(err, group.ErrQueueFenced) {
 		o.loaded = false
 	}
-	o.afterChange()
+	o.notifyAndScheduleSave()
 }
 
 // syncWithCoordinator sends the load, save or state epoch check that is due, and reports whether there was one. Any of the
@@ -101,7 +101,7 @@ func (o *leaderQueue) syncWithCoordinator() (busy bool, err error) {
 		o.mu.Lock()
 		defer o.mu.Unlock()
 		o.coordinatorErr = nil
-		o.afterChange()
+		o.notifyAndScheduleSave()
 		o.resumeCalls(checks, nil)
 		o.startDeadLetterWriter()
 	}
@@ -116,11 +116,11 @@ func (o *leaderQueue) callCoordinator(c call) reply {
 	}
 	c.key = o.key
 	p := o.q.callLeader(cluster.TopicPartition{Topic: t.ID, Partition: cluster.CoordinatorPartition(o.key.Group, int32(len(t.Partitions)))}, c)
-	soon, cancel := context.WithTimeout(o.ctx, overdueAfter)
+	soon, cancel := context.WithTimeout(o.ctx, coordinatorOverdueAfter)
 	defer cancel()
 	r := p.wait(soon)
 	if errors.Is(r.err, context.DeadlineExceeded) {
-		o.suspendDeliveries(errOverdue)
+		o.suspendDeliveries(errCoordinatorOverdue)
 		r = p.wait(o.ctx)
 	}
 	return r
@@ -138,7 +138,7 @@ func (o *leaderQueue) save() error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.savedVersion, o.pendingDeadLetters = version, deadLetterRuns(stored)
-	o.answerSaved(nil)
+	o.answerCallsAwaitingSave(nil)
 	return nil
 }
 
@@ -180,7 +180,7 @@ func (o *leaderQueue) load() error {
 		return err
 	}
 	if stored.Start == cluster.NoOffset {
-		if stored.Start, err = o.chooseStart(epoch); err != nil {
+		if stored.Start, err = o.chooseStartOffset(epoch); err != nil {
 			return err
 		}
 		stored.Sequence++
@@ -200,19 +200,19 @@ func (o *leaderQueue) load() error {
 	if err != nil {
 		return err
 	}
-	o.installLoaded(stored, keep, end)
+	o.installLoadedQueue(stored, keep, end)
 	return nil
 }
 
-// installLoaded puts a loaded queue into use. It truncates the queue at end, where the log may have diverged.
-func (o *leaderQueue) installLoaded(stored group.Queue, keep bool, end cluster.Offset) {
+// installLoadedQueue puts a loaded queue into use. It truncates the queue at end, where the log may have diverged.
+func (o *leaderQueue) installLoadedQueue(stored group.Queue, keep bool, end cluster.Offset) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if !keep || stored.LeaderEpoch > o.header.LeaderEpoch+1 { // another broker may have led in between
 		o.matchesLogSince = stored.LeaderEpoch
 	}
 	if !keep {
-		o.answerSaved(queue.ErrNotHeld)
+		o.answerCallsAwaitingSave(queue.ErrNotHeld)
 		o.earlierCounts, o.savedVersion, o.deadLetterErr = o.counts(), 0, nil
 		o.state = queue.New(stored, o.q.Settings(o.key.Group))
 		o.state.Compacted = o.topicIsCompacted()
@@ -227,8 +227,8 @@ func (o *leaderQueue) installLoaded(stored group.Queue, keep bool, end cluster.O
 	o.loaded = epoch <= stored.LeaderEpoch
 }
 
-// chooseStart applies share.auto.offset.reset.
-func (o *leaderQueue) chooseStart(epoch cluster.LeaderEpoch) (cluster.Offset, error) {
+// chooseStartOffset applies share.auto.offset.reset.
+func (o *leaderQueue) chooseStartOffset(epoch cluster.LeaderEpoch) (cluster.Offset, error) {
 	ctx, cancel := context.WithTimeout(o.ctx, time.Minute)
 	defer cancel()
 	list := func(timestamp int64) (cluster.Offset, error) {

@@ -74,7 +74,7 @@ func (c *Client) Close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if owed := time.Duration(c.unchargedNanos.Swap(0)); owed > 0 {
-		c.addWorkLocked(owed, owed, time.Now())
+		c.chargeRequestTimeLocked(owed, owed, time.Now())
 	}
 	c.saveHistoryLocked(time.Now())
 	c.quotas.mu.Lock()
@@ -99,10 +99,10 @@ func (c *Client) Begin(r Request) error {
 	if c == nil {
 		return nil
 	}
-	c.endSpan()
+	c.endCPUSpan()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	now, err := c.awaitLocked(time.Now(), &c.muted)
+	now, err := c.awaitDeadlinesLocked(time.Now(), &c.muted)
 	if err != nil {
 		return err
 	}
@@ -111,23 +111,23 @@ func (c *Client) Begin(r Request) error {
 		c.principal, c.id = r.Principal, identity{strings.TrimPrefix(r.Principal, "User:"), string(r.ClientID)}
 		c.resolveLimitsLocked(now)
 	}
-	c.history.at(now).Requests++
-	if now, err = c.joinOrRefuseLocked(requestTime, now); err != nil {
+	c.history.slotAt(now).Requests++
+	if now, err = c.delayOrRefuseFirstUseLocked(requestTime, now); err != nil {
 		return err
 	}
 	if r.Produce {
-		if now, err = c.joinOrRefuseLocked(produced, now); err != nil {
+		if now, err = c.delayOrRefuseFirstUseLocked(produced, now); err != nil {
 			return err
 		}
-		c.history.at(now).Produced += int64(r.Bytes)
+		c.history.slotAt(now).Produced += int64(r.Bytes)
 		c.chargeLocked(produced, float64(r.Bytes), now)
 	}
-	if now, err = c.awaitLocked(now, &c.held); err != nil {
+	if now, err = c.awaitDeadlinesLocked(now, &c.held); err != nil {
 		return err
 	}
 	c.began, c.bytes = now, r.Bytes
 	if c.limits[requestTime].applies && !r.Parks || c.slow && r.Produce {
-		c.span = c.startSpan(spansMax)
+		c.span = c.startCPUSpan(spansMax)
 	}
 	return nil
 }
@@ -144,25 +144,25 @@ func (c *Client) ChargeWork() {
 	c.began, c.slow = time.Time{}, took > most
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.muteLocked(requestTime, c.addWorkLocked(max(measured, min(took, most)), measured, now), now)
+	c.muteLocked(requestTime, c.chargeRequestTimeLocked(max(measured, min(took, most)), measured, now), now)
 }
 
 // End follows each Begin, once the handler has returned. It also charges a request that failed.
 func (c *Client) End() {
 	if c != nil {
 		c.ChargeWork()
-		c.endSpan()
+		c.endCPUSpan()
 	}
 }
 
-func (c *Client) endSpan() {
+func (c *Client) endCPUSpan() {
 	c.span.End()
 	c.span = CPUSpan{}
 }
 
-// addWorkLocked charges request time and returns the throttle time. Only the measured CPU time can become a debt.
-func (c *Client) addWorkLocked(work, measured time.Duration, now time.Time) (delay time.Duration) {
-	c.history.at(now).Work += work
+// chargeRequestTimeLocked charges request time and returns the throttle time. Only the measured CPU time can become a debt.
+func (c *Client) chargeRequestTimeLocked(work, measured time.Duration, now time.Time) (delay time.Duration) {
+	c.history.slotAt(now).Work += work
 	c.quotas.withAccount(c.limits[requestTime], now, func(a *account) {
 		a.addSample(100 * work.Seconds())
 		a.level += 100 * measured.Seconds()
@@ -226,7 +226,7 @@ func (c *Client) ChargeFetch(bytes int) bool {
 		c.muteLocked(fetched, delay, now)
 		return false
 	}
-	c.history.at(now).Fetched += int64(bytes)
+	c.history.slotAt(now).Fetched += int64(bytes)
 	return true
 }
 
@@ -241,7 +241,7 @@ func (c *Client) ChargeShareFetch(bytes int) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.refreshLocked(now)
-	c.history.at(now).Fetched += int64(bytes)
+	c.history.slotAt(now).Fetched += int64(bytes)
 	c.chargeLocked(fetched, float64(bytes), now)
 	return !c.muted[fetched].After(now)
 }
@@ -257,10 +257,10 @@ func (c *Client) ChargeMutation(partitions int, strict bool) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !strict {
-		now, err := c.joinOrRefuseLocked(mutations, now)
+		now, err := c.delayOrRefuseFirstUseLocked(mutations, now)
 		if err == nil {
 			c.chargeLocked(mutations, float64(partitions), now)
-			_, err = c.awaitLocked(now, &c.held)
+			_, err = c.awaitDeadlinesLocked(now, &c.held)
 		}
 		return err == nil
 	}
@@ -302,12 +302,12 @@ func (c *Client) muteLocked(k kind, delay time.Duration, now time.Time) {
 	if delay > 0 {
 		c.muted[k] = now.Add(delay)
 		c.quotas.countThrottle(k, delay)
-		c.history.at(now).Throttled++
+		c.history.slotAt(now).Throttled++
 	}
 }
 
-// joinAccountLocked delays the connection's first use of an account until the account's debt is repaid.
-func (c *Client) joinAccountLocked(k kind, now time.Time) (wait time.Duration) {
+// delayFirstUseLocked delays the connection's first use of an account until the account's debt is repaid.
+func (c *Client) delayFirstUseLocked(k kind, now time.Time) (wait time.Duration) {
 	if c.limits[k].applies && !c.joined[k] {
 		c.quotas.withAccount(c.limits[k], now, func(a *account) { wait = a.initialDelay(k) })
 		c.joined[k], c.held[k] = true, now.Add(wait)
@@ -315,23 +315,23 @@ func (c *Client) joinAccountLocked(k kind, now time.Time) (wait time.Duration) {
 	return wait
 }
 
-// joinOrRefuseLocked is like joinAccountLocked, for a quota that can be exceeded by any amount. If the wait would exceed
+// delayOrRefuseFirstUseLocked is like delayFirstUseLocked, for a quota that can be exceeded by any amount. If the wait would exceed
 // initialDelayMax, the request fails without being charged, so that its retries do not add to the excess.
-func (c *Client) joinOrRefuseLocked(k kind, now time.Time) (time.Time, error) {
-	if c.joinAccountLocked(k, now) <= initialDelayMax {
+func (c *Client) delayOrRefuseFirstUseLocked(k kind, now time.Time) (time.Time, error) {
+	if c.delayFirstUseLocked(k, now) <= initialDelayMax {
 		return now, nil
 	}
 	c.held[k] = now.Add(initialDelayMax)
-	now, err := c.awaitLocked(now, &c.held)
+	now, err := c.awaitDeadlinesLocked(now, &c.held)
 	c.joined[k] = false
-	if err == nil && c.joinAccountLocked(k, now) > 0 {
+	if err == nil && c.delayFirstUseLocked(k, now) > 0 {
 		c.joined[k], c.held[k], err = false, time.Time{}, ErrInDebt
 	}
 	return now, err
 }
 
-// awaitLocked releases the lock and waits until every deadline in times has passed. It returns the current time.
-func (c *Client) awaitLocked(now time.Time, times *[connections]time.Time) (time.Time, error) {
+// awaitDeadlinesLocked releases the lock and waits until every deadline in times has passed. It returns the current time.
+func (c *Client) awaitDeadlinesLocked(now time.Time, times *[connections]time.Time) (time.Time, error) {
 	for {
 		c.refreshLocked(now)
 		until := latest(times)
@@ -341,7 +341,7 @@ func (c *Client) awaitLocked(now time.Time, times *[connections]time.Time) (time
 		}
 		wake := c.rules.replaced
 		c.mu.Unlock()
-		c.endSpan()
+		c.endCPUSpan()
 		err := c.pause(until.Sub(now), wake)
 		c.mu.Lock()
 		if now = time.Now(); err != nil {

@@ -39,8 +39,8 @@ type usageHistory struct {
 
 func slotOf(t time.Time) int64 { return max(t.Unix(), 0) / int64(slotLength/time.Second) }
 
-// at returns the slot that counts the use at a time.
-func (h *usageHistory) at(now time.Time) *Use {
+// slotAt returns the slot that counts the use at a time.
+func (h *usageHistory) slotAt(now time.Time) *Use {
 	if h.since.IsZero() {
 		h.since = now
 	}

@@ -31,7 +31,7 @@ func (c *Client) MeasureWork() CPUSpan {
 	if c == nil || !c.metered.Load() {
 		return CPUSpan{}
 	}
-	return c.startSpan(spansMax)
+	return c.startCPUSpan(spansMax)
 }
 
 // MeasureTransfer is MeasureWork for a read or write of the client's socket.
@@ -39,10 +39,10 @@ func (c *Client) MeasureTransfer(bytes int) CPUSpan {
 	if c == nil || bytes < socketBytesMin || !c.metered.Load() {
 		return CPUSpan{}
 	}
-	return c.startSpan(socketSpansMax)
+	return c.startCPUSpan(socketSpansMax)
 }
 
-func (c *Client) startSpan(most int32) CPUSpan {
+func (c *Client) startCPUSpan(most int32) CPUSpan {
 	if c.quotas.spans.Add(1) > most {
 		c.quotas.spans.Add(-1)
 		return CPUSpan{}

@@ -12,7 +12,7 @@ import (
 // it. The zero value has no limit.
 type ReplicaThrottle struct {
 	set  *Set
-	side *direction
+	side *directionLimiters
 	tp   cluster.TopicPartition
 	to   cluster.BrokerID
 
@@ -25,7 +25,7 @@ type ReplicaThrottle struct {
 
 // Wait lets a throttled replica copy sleep until it should call Admit again. Equal Waits end at the same time.
 type Wait struct {
-	side           *direction
+	side           *directionLimiters
 	begun, changed <-chan struct{}
 }
 

@@ -29,14 +29,14 @@ type Config struct {
 // Set holds the throttles of one broker. A nil Set limits nothing.
 type Set struct {
 	cfg                       Config
-	leader, follower, logDirs *direction
+	leader, follower, logDirs *directionLimiters
 
 	mu      sync.Mutex
 	changed chan struct{} // closed and replaced when a copy may have another limit
 }
 
-// direction holds the limiters for one kind of copying: as leader, as follower, or between log directories.
-type direction struct {
+// directionLimiters holds the limiters for one kind of copying: as leader, as follower, or between log directories.
+type directionLimiters struct {
 	name           string
 	list           string // the topic key that lists the throttled replicas; "": all are
 	bytes, seconds prometheus.Counter
@@ -56,8 +56,8 @@ func New(cfg Config) *Set {
 	}
 	bytes := counters("strandline_replication_throttled_bytes_total", "Bytes of replicas copied under a throttle, by side (leader, follower or log_dirs).")
 	seconds := counters("strandline_replication_throttle_seconds_total", "Time that copies of replicas have waited for a throttle, summed over replicas.")
-	newSide := func(name, list string) *direction {
-		return &direction{
+	newSide := func(name, list string) *directionLimiters {
+		return &directionLimiters{
 			name: name, list: list, bytes: bytes.WithLabelValues(name), seconds: seconds.WithLabelValues(name),
 			rate: config.Unlimited, moves: map[int64]*ratelimit.Limiter{},
 		}
@@ -81,7 +81,7 @@ func (s *Set) apply(img *image.Image) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	rates := config.EffectiveThrottles(config.Layers{Broker: img.BrokerConfig(s.cfg.Self), Cluster: img.BrokerConfig(cluster.NoBroker), Static: s.cfg.Static})
-	for d, rate := range map[*direction]int64{s.leader: rates.Leader, s.follower: rates.Follower, s.logDirs: rates.LogDirs} {
+	for d, rate := range map[*directionLimiters]int64{s.leader: rates.Leader, s.follower: rates.Follower, s.logDirs: rates.LogDirs} {
 		switch {
 		case rate == d.rate:
 		case rate == config.Unlimited:
@@ -139,12 +139,12 @@ func (s *Set) limiterOf(c *ReplicaThrottle) (limiter *ratelimit.Limiter, changed
 		return &d.limiter, changed
 	case slices.Contains(p.Adding, c.to):
 		own, _ := img.MoveRate(c.tp)
-		return s.moveLimiter(d, cmp.Or(config.ReassignmentRate(t.Configs), own)), changed
+		return s.reassignmentLimiter(d, cmp.Or(config.ReassignmentRate(t.Configs), own)), changed
 	}
 	return nil, changed
 }
 
-func (s *Set) moveLimiter(d *direction, rate int64) *ratelimit.Limiter {
+func (s *Set) reassignmentLimiter(d *directionLimiters, rate int64) *ratelimit.Limiter {
 	if rate == 0 {
 		return nil
 	}

@@ -26,15 +26,15 @@ import (
 	"strandline/metadata/image"
 )
 
-// retryEvery is how long the applier waits before it retries a failed replica.
-const retryEvery = time.Second
+// failedReplicaRetryInterval is how long the applier waits before it retries a failed replica.
+const failedReplicaRetryInterval = time.Second
 
 // folderConflictWarnAfter is how long a deleted topic's folder may block a new topic of the same name
 // before a warning is logged.
 const folderConflictWarnAfter = 10 * time.Second
 
 func (m *Manager) runApplier() {
-	timer := time.NewTimer(retryEvery)
+	timer := time.NewTimer(failedReplicaRetryInterval)
 	defer timer.Stop()
 	for {
 		select {
@@ -42,7 +42,7 @@ func (m *Manager) runApplier() {
 			return
 		case <-m.inbox.kick:
 		case <-timer.C:
-			timer.Reset(retryEvery)
+			timer.Reset(failedReplicaRetryInterval)
 			m.applying.Lock()
 			todo := len(m.retry) > 0 || len(m.reopenAfter) > 0
 			m.applying.Unlock()
@@ -59,7 +59,7 @@ func (m *Manager) apply(w changeBatch) {
 	m.applying.Lock()
 	defer m.applying.Unlock()
 	for _, f := range w.offline {
-		m.replicaFailed(f)
+		m.handleReplicaFailure(f)
 	}
 	img := m.newestImage(w.img)
 	leads := m.mayLead(img)
@@ -174,14 +174,14 @@ func (m *Manager) hostReplicas(img *image.Image, all []assignedReplica) {
 			if f, found := m.findDamagedFolder(logdir.Key{Topic: all[i].topic.Name, Partition: all[i].tp.Partition}); found {
 				f.Meta = logdir.PartitionMeta{Topic: all[i].tp.Topic}
 				f.dir.replicas.Add(1)
-				m.hostOffline(f)
+				m.registerOfflineReplica(f)
 				continue
 			}
 			all[i].dir = m.chooseDir(all[i].p)
 		}
 	}
 	var failed sync.Map
-	parallel(len(all), openersMax, func(i int) {
+	parallel(len(all), concurrentLogOpensMax, func(i int) {
 		if err := m.hostReplica(img, all[i]); err != nil && m.ctx.Err() == nil {
 			failed.Store(i, err)
 		}
@@ -191,7 +191,7 @@ func (m *Manager) hostReplicas(img *image.Image, all []assignedReplica) {
 		w := all[i.(int)]
 		m.retry[w.tp] = struct{}{}
 		level := slog.LevelWarn
-		if noSpace(err.(error)) { // the full directory is reported once
+		if isDiskFullError(err.(error)) { // the full directory is reported once
 			level = slog.LevelDebug
 		}
 		if errors.Is(err.(error), logdir.ErrFolderOccupied) { // a deleted topic's folder has the name, and will soon be removed
@@ -251,7 +251,7 @@ func (m *Manager) hostReplica(img *image.Image, w assignedReplica) error {
 			err = logdir.MakeFolder(m.fs, f.Folder)
 		}
 		if isDamaged(err) { // the folder was damaged after the broker started
-			m.hostOffline(damagedFolder{f, err})
+			m.registerOfflineReplica(damagedFolder{f, err})
 			return nil
 		}
 		if err != nil {
@@ -270,7 +270,7 @@ func (m *Manager) hostReplica(img *image.Image, w assignedReplica) error {
 		r.p.SetConfig(*w.settings)
 	}
 	m.hosted.changes.Touch(w.tp) // writes may have been withheld or allowed again
-	return m.takeRole(r)
+	return m.applyLatestRole(r)
 }
 
 // openOptions describes whether a replica's log is new, found on disk, or reopened after a failure.
@@ -301,13 +301,13 @@ func (m *Manager) openReplica(settings config.Topic, f folder, o openOptions) *r
 	cfg.Replicated = (!m.started || o.changed) && hasPeers(m.cfg.Watch.Image(), tp) // the controller is told of a lost tail (M10)
 	log, err := openLog(cfg)
 	if err != nil {
-		m.openFailed(r, o, cfg.Replicated, err)
+		m.handleOpenFailure(r, o, cfg.Replicated, err)
 	} else {
-		m.reportMissing(settings, f, log)
+		m.logMissingOffsetRanges(settings, f, log)
 		if o == openExistingFolder || o.changed {
-			m.reportLostHead(settings, f, cfg, log)
+			m.logLostLeadingOffsets(settings, f, cfg, log)
 		}
-		r.role = &roleState{hole: minKnownOffset(firstHole(settings, cfg, log), knownHole(o, cfg, log)), notified: partition.Leadership{Leader: cluster.NoBroker, LeaderEpoch: cluster.NoLeaderEpoch}}
+		r.role = &roleState{hole: minKnownOffset(firstOffsetToRefetch(settings, cfg, log), firstLostOffsetAfterReopen(o, cfg, log)), notified: partition.Leadership{Leader: cluster.NoBroker, LeaderEpoch: cluster.NoLeaderEpoch}}
 		r.role.incomplete.Store(o.changed && r.role.hole != cluster.NoOffset)
 		home := r.home
 		r.p = partition.New(partition.Config{
@@ -337,14 +337,14 @@ func (m *Manager) openReplica(settings config.Topic, f folder, o openOptions) *r
 	return r
 }
 
-// openFailed reports why a replica's log did not open, and plans another try if one can help.
-func (m *Manager) openFailed(r *replica, o openOptions, replicated bool, err error) {
+// handleOpenFailure reports why a replica's log did not open, and plans another try if one can help.
+func (m *Manager) handleOpenFailure(r *replica, o openOptions, replicated bool, err error) {
 	r.err, r.from = err, openAfterFailure
 	if o.again {
 		r.from = o
 	}
 	_, damaged := damagedSegment(err)
-	again, remedy := noSpace(err) || disk.IsOutOfDescriptors(err), openRemedy(r.folder, err)
+	again, remedy := isDiskFullError(err) || disk.IsOutOfDescriptors(err), openFailureAdvice(r.folder, err)
 	switch {
 	case replicated && damaged && (o.changed || errors.Is(err, segment.ErrTornTail)):
 		r.from.changed, remedy = true, "the segment is copied again as soon as another replica leads; if none can, restore the file from a copy and restart"
@@ -377,10 +377,10 @@ func openLog(cfg locallog.Config) (*locallog.Log, error) {
 	return log, nil
 }
 
-// openRemedy returns the operator's remedy for a log that does not open.
-func openRemedy(f folder, err error) string {
+// openFailureAdvice returns the operator's remedy for a log that does not open.
+func openFailureAdvice(f folder, err error) string {
 	switch {
-	case noSpace(err):
+	case isDiskFullError(err):
 		return "free some room; the replica is opened again by itself"
 	case disk.IsOutOfDescriptors(err):
 		return "the replica is opened again by itself; if this repeats, raise the limit of open files (ulimit -n) and restart"
@@ -391,9 +391,9 @@ func openRemedy(f folder, err error) string {
 	return "repair the disk and restart; the folder is kept as it is"
 }
 
-// reportMissing logs the offset ranges that are missing between segments. Compaction also leaves such gaps.
-func (m *Manager) reportMissing(settings config.Topic, f folder, log *locallog.Log) {
-	if !showsLosses(settings, log) {
+// logMissingOffsetRanges logs the offset ranges that are missing between segments. Compaction also leaves such gaps.
+func (m *Manager) logMissingOffsetRanges(settings config.Topic, f folder, log *locallog.Log) {
+	if !gapsMeanLostSegments(settings, log) {
 		return
 	}
 	for _, gone := range log.LostRanges() {
@@ -401,11 +401,11 @@ func (m *Manager) reportMissing(settings config.Topic, f folder, log *locallog.L
 	}
 }
 
-// reportLostHead says which offsets are gone before the first segment, where the log
+// logLostLeadingOffsets says which offsets are gone before the first segment, where the log
 // now starts. Retention checkpoints a log start before it removes a segment, and
 // compaction keeps the first base offset, so neither leaves such a gap. If the catalog
 // holds the log start, the partition reports the gap instead.
-func (m *Manager) reportLostHead(settings config.Topic, f folder, cfg locallog.Config, log *locallog.Log) {
+func (m *Manager) logLostLeadingOffsets(settings config.Topic, f folder, cfg locallog.Config, log *locallog.Log) {
 	first := log.LocalStartOffset()
 	if !f.dir.StartsCertain || cfg.LogStart == cluster.NoOffset || cfg.LogStart >= first || m.logStartInCatalog(f.TopicPartition()) {
 		return
@@ -458,20 +458,20 @@ func (m *Manager) logConfig(settings config.Topic, f folder, o openOptions) (loc
 	return cfg, mark
 }
 
-// replicaFailed takes the replica's directory offline, unless only the replica is corrupt,
+// handleReplicaFailure takes the replica's directory offline, unless only the replica is corrupt,
 // or it lacked disk space or a file descriptor. After such a shortage it is reopened. A
 // replica whose files were changed is reopened too, if the directory itself is still there.
-func (m *Manager) replicaFailed(f replicaFailure) {
+func (m *Manager) handleReplicaFailure(f replicaFailure) {
 	r := m.hosted.lookup(f.tp)
 	switch {
 	case r == nil:
-	case noSpace(f.err):
+	case isDiskFullError(f.err):
 		m.reopenAfter[f.tp] = time.Time{}
 		r.dir.recordNoSpace(f.err)
 	case disk.IsOutOfDescriptors(f.err):
-		m.reopenAfter[f.tp] = m.cfg.Now().Add(retryEvery)
+		m.reopenAfter[f.tp] = m.cfg.Now().Add(failedReplicaRetryInterval)
 	case r.filesChanged():
-		m.reopenAfter[f.tp] = m.cfg.Now().Add(retryEvery) // whatever changes the files may not be done
+		m.reopenAfter[f.tp] = m.cfg.Now().Add(failedReplicaRetryInterval) // whatever changes the files may not be done
 	default:
 		m.handleDirError(r.dir, f.err)
 	}
@@ -485,7 +485,7 @@ func (m *Manager) handleDirError(d *dir, err error) {
 	if errors.As(err, &corrupt) || errors.Is(err, locallog.ErrBadAppend) {
 		return
 	}
-	if noSpace(err) {
+	if isDiskFullError(err) {
 		d.recordNoSpace(err)
 		return
 	}
@@ -547,12 +547,12 @@ func (m *Manager) reopen(r *replica, settings config.Topic, p *image.Partition) 
 	if (len(p.Replicas) > 1 || r.filesChanged()) && p.Dir(m.self) != cluster.LostDirectory || r.filesChanged() && p.Leader == m.self {
 		return nil, nil // the log may come back shorter, so it leaves the ISR and its epoch first
 	}
-	r, err := m.closeFailed(r)
+	r, err := m.closeFailedReplica(r)
 	switch {
 	case err != nil:
 		return nil, err
 	case r.from.changed:
-		return m.reopenChanged(r, settings, p)
+		return m.reopenAfterFilesChanged(r, settings, p)
 	}
 	return m.openReplica(settings, r.folder, r.from), nil
 }

@@ -27,8 +27,8 @@ func (r *replica) filesChanged() bool {
 	return r.from.changed || r.p != nil && segment.IsFileChanged(r.failure())
 }
 
-// closeFailed closes a failed replica's log and registers the replica as offline, with the offsets needed to reopen it.
-func (m *Manager) closeFailed(r *replica) (*replica, error) {
+// closeFailedReplica closes a failed replica's log and registers the replica as offline, with the offsets needed to reopen it.
+func (m *Manager) closeFailedReplica(r *replica) (*replica, error) {
 	if r.p == nil {
 		return r, nil
 	}
@@ -41,7 +41,7 @@ func (m *Manager) closeFailed(r *replica) (*replica, error) {
 	r.role.Unlock()
 	if from.changed = segment.IsFileChanged(cause) || from.hole != cluster.NoOffset; from.changed {
 		m.Moves.stop(r.TopicPartition())
-		lost, err := m.recordLoss(r)
+		lost, err := m.checkpointDataLoss(r)
 		if err != nil {
 			return nil, err
 		}
@@ -52,9 +52,9 @@ func (m *Manager) closeFailed(r *replica) (*replica, error) {
 	return closed, nil
 }
 
-// recordLoss returns the first offset that a closed replica has lost, or NoOffset. It stores
+// checkpointDataLoss returns the first offset that a closed replica has lost, or NoOffset. It stores
 // a recovery point past the loss, since only that shows a lost tail to the next opening.
-func (m *Manager) recordLoss(r *replica) (cluster.Offset, error) {
+func (m *Manager) checkpointDataLoss(r *replica) (cluster.Offset, error) {
 	lost, err := r.p.ChangedRange()
 	if err != nil {
 		return cluster.NoOffset, err
@@ -72,9 +72,9 @@ func minKnownOffset(a, b cluster.Offset) cluster.Offset {
 	return min(a, b)
 }
 
-// knownHole returns the first offset at which a reopened log differs from what this process wrote, or NoOffset. The files
+// firstLostOffsetAfterReopen returns the first offset at which a reopened log differs from what this process wrote, or NoOffset. The files
 // alone do not reveal a replaced segment, or a lost segment of a compacted log.
-func knownHole(o openOptions, cfg locallog.Config, log *locallog.Log) cluster.Offset {
+func firstLostOffsetAfterReopen(o openOptions, cfg locallog.Config, log *locallog.Log) cluster.Offset {
 	if !o.changed || !cfg.Replicated {
 		return cluster.NoOffset
 	}
@@ -88,12 +88,12 @@ func knownHole(o openOptions, cfg locallog.Config, log *locallog.Log) cluster.Of
 	return min(hole, log.EndOffset())
 }
 
-// reopenChanged reopens a replica whose files were changed externally, checking its folder as at startup. The controller has
+// reopenAfterFilesChanged reopens a replica whose files were changed externally, checking its folder as at startup. The controller has
 // already recorded the replica as lost. It returns nil if the replica cannot be reopened yet.
-func (m *Manager) reopenChanged(r *replica, settings config.Topic, p *image.Partition) (*replica, error) {
+func (m *Manager) reopenAfterFilesChanged(r *replica, settings config.Topic, p *image.Partition) (*replica, error) {
 	from, alone := r.from, len(p.Replicas) == 1
 	if base, ok := damagedSegment(r.err); ok && !alone {
-		replaceable := m.leading && p.Leader != cluster.NoBroker && m.checkLeader(m.ctx, p.Leader, r.TopicPartition()) == nil
+		replaceable := m.leading && p.Leader != cluster.NoBroker && m.verifyLeaderFiles(m.ctx, p.Leader, r.TopicPartition()) == nil
 		if !replaceable {
 			return nil, nil // the files may hold the only copy of other records
 		}
@@ -119,7 +119,7 @@ func (m *Manager) reopenChanged(r *replica, settings config.Topic, p *image.Part
 	}
 	switch {
 	case isDamaged(err):
-		m.hostOffline(damagedFolder{r.folder, err})
+		m.registerOfflineReplica(damagedFolder{r.folder, err})
 		return m.hosted.lookup(r.TopicPartition()), nil
 	case segment.IsFileChanged(err): // the folder is still being changed
 		return nil, nil
@@ -139,9 +139,9 @@ func damagedSegment(err error) (cluster.Offset, bool) {
 	return base, ok && suffix == segment.LogSuffix
 }
 
-// unreportedLoss reports whether the replica was reopened with records missing while the controller could still elect it as
+// hasUnreportedDataLoss reports whether the replica was reopened with records missing while the controller could still elect it as
 // the last known leader (M10).
-func (r *replica) unreportedLoss(self cluster.BrokerID, p *image.Partition) bool {
+func (r *replica) hasUnreportedDataLoss(self cluster.BrokerID, p *image.Partition) bool {
 	if r.p == nil || !r.role.incomplete.Load() || p.Dir(self) != cluster.LostDirectory {
 		return false
 	}

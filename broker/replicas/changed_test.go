@@ -95,7 +95,7 @@ func (n idle) recordLost(leader cluster.BrokerID, outOfSync ...command.Copy) {
 		change.ISR = []cluster.BrokerID{leader}
 	}
 	n.ctl.apply(command.PartitionsChanged{Topic: n.tp.Topic, Changes: []command.PartitionChange{change}})
-	time.Sleep(5 * retryEvery)
+	time.Sleep(5 * failedReplicaRetryInterval)
 	synctest.Wait()
 	require.Empty(n.t, n.m.OfflineDirs())
 }
@@ -197,7 +197,7 @@ func TestVanishedLogDirectoryIsNotMadeAnew(t *testing.T) {
 			require.NoError(t, n.fs.RemoveAll(oneDir+"/"+name))
 		}
 		n.use(20)
-		time.Sleep(3 * retryEvery)
+		time.Sleep(3 * failedReplicaRetryInterval)
 		require.Len(t, n.m.OfflineDirs(), 1)
 		require.False(t, exists(n.fs, oneDir+"/t-0"))
 	})

@@ -64,13 +64,13 @@ func (m *Manager) closeLogs(ctx context.Context) map[*dir]bool {
 		ctx, cancel = context.WithDeadline(ctx, deadline.Add(-min(time.Duration(len(all))*closeTimePerReplica, time.Until(deadline)/2)))
 		defer cancel()
 	}
-	parallel(len(all), closersMax, func(i int) {
+	parallel(len(all), concurrentLogClosesMax, func(i int) {
 		if p := all[i].p; p != nil && ctx.Err() == nil && !p.Synced() {
 			p.Flush()
 		}
 	})
 	var mu sync.Mutex
-	parallel(len(all), closersMax, func(i int) {
+	parallel(len(all), concurrentLogClosesMax, func(i int) {
 		r := all[i]
 		ok := false
 		if r.p != nil {
@@ -79,7 +79,7 @@ func (m *Manager) closeLogs(ctx context.Context) map[*dir]bool {
 			err := r.p.Close(orderly)
 			ok = err == nil && (orderly || !abandoned && online && r.p.Synced())
 			if !abandoned && r.dir.offlineErr() == nil && (r.filesChanged() || segment.IsFileChanged(err)) {
-				_, unrecorded := m.recordLoss(r) // the next start finds the damage in this log alone
+				_, unrecorded := m.checkpointDataLoss(r) // the next start finds the damage in this log alone
 				ok = unrecorded == nil && r.p.Synced()
 			}
 			if err != nil {

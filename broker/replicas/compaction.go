@@ -193,15 +193,15 @@ func (c *Compaction) run(ctx context.Context) {
 		c.queue.Visit(looked, func(tp cluster.TopicPartition) time.Time { return c.measureDirtiness(ctx, tp) })
 		if looked.Sub(forgotten) >= indexCleanupEvery && c.stale.Swap(false) {
 			forgotten = looked
-			c.forgetIndexes()
+			c.dropUnusedKeyIndexes()
 		}
 		cleaner := c.Config()
 		threads := max(int64(cleaner.Threads), 1)
 		each := compactionBudget{
-			memoryBytes: cleaner.DedupeBytes / threads, stepBytes: max(int(int64(cleaner.BufferBytes)/threads/2), stepBytesMin), backoff: cleaner.Backoff,
+			memoryBytes: cleaner.DedupeBytes / threads, stepBytes: max(int(int64(cleaner.BufferBytes)/threads/2), compactionReadBytesMin), backoff: cleaner.Backoff,
 		}
 		for cleaner.Threads > 0 && workers.CanStart(int(cleaner.Threads), true) && ctx.Err() == nil {
-			r, dirt := c.dirtiest(!workers.CanStart(int(cleaner.Threads), false))
+			r, dirt := c.claimDirtiestReplica(!workers.CanStart(int(cleaner.Threads), false))
 			if r == nil {
 				break
 			}
@@ -226,7 +226,7 @@ func (c *Compaction) run(ctx context.Context) {
 func (c *Compaction) measureDirtiness(ctx context.Context, tp cluster.TopicPartition) time.Time {
 	delete(c.candidates, tp)
 	r := c.hosted.lookup(tp)
-	if r == nil || r.p == nil || r.dir.offlineErr() != nil || !compacts(r.p.Settings()) {
+	if r == nil || r.p == nil || r.dir.offlineErr() != nil || !isCompactedLocally(r.p.Settings()) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		delete(c.mu.seen, tp)
@@ -253,9 +253,9 @@ func (c *Compaction) measureDirtiness(ctx context.Context, tp cluster.TopicParti
 	return d.Next
 }
 
-// dirtiest picks the replica that most needs compaction and marks it busy, or returns nil if none needs it. The replica that
+// claimDirtiestReplica picks the replica that most needs compaction and marks it busy, or returns nil if none needs it. The replica that
 // has exceeded max.compaction.lag.ms the longest comes first.
-func (c *Compaction) dirtiest(onlyOverdue bool) (*replica, cleaner.Backlog) {
+func (c *Compaction) claimDirtiestReplica(onlyOverdue bool) (*replica, cleaner.Backlog) {
 	for now := c.now(); ; {
 		var chosen cluster.TopicPartition
 		var most cleaner.Backlog
@@ -281,7 +281,7 @@ func (c *Compaction) dirtiest(onlyOverdue bool) (*replica, cleaner.Backlog) {
 // compactable says whether a replica with an open log may be compacted now.
 func (c *Compaction) compactable(tp cluster.TopicPartition, r *replica) bool {
 	settings := r.p.Settings()
-	if !compacts(settings) || r.p.NeedsBackfill() || r.p.BeingCopied() || c.copying(tp) {
+	if !isCompactedLocally(settings) || r.p.NeedsBackfill() || r.p.BeingCopied() || c.copying(tp) {
 		return false
 	}
 	c.mu.Lock()
@@ -304,8 +304,8 @@ func (c *Compaction) compactable(tp cluster.TopicPartition, r *replica) bool {
 	return true
 }
 
-// compacts says whether logs with these settings are compacted.
-func compacts(t config.Topic) bool { return t.CleanupPolicy.Compact() && !t.Tiered }
+// isCompactedLocally says whether logs with these settings are compacted.
+func isCompactedLocally(t config.Topic) bool { return t.CleanupPolicy.Compact() && !t.Tiered }
 
 // errNotCompacted ends a pass whose topic is not compacted any more.
 var errNotCompacted = errors.New("topic is not compacted any more")
@@ -346,8 +346,8 @@ func CompactionLimits(t config.Topic) cleaner.CompactionLimits {
 // Committed offsets are compacted too often to log every pass.
 const reclaimedBytesToLog = 1 << 20
 
-// stepBytesMin is the smallest read size of a compaction pass.
-const stepBytesMin = 16 << 10
+// compactionReadBytesMin is the smallest read size of a compaction pass.
+const compactionReadBytesMin = 16 << 10
 
 // compactionBudget holds the resource limits of one pass.
 type compactionBudget struct {
@@ -362,7 +362,7 @@ func (c *Compaction) compactor(b compactionBudget, r *replica) *cleaner.Compacto
 	return &cleaner.Compactor{
 		Index: c.index, MemoryBytes: b.memoryBytes, StepBytes: b.stepBytes,
 		Pace: func(ctx context.Context, bytes int) error {
-			if !compacts(r.p.Settings()) {
+			if !isCompactedLocally(r.p.Settings()) {
 				return errNotCompacted
 			}
 			if !b.until.IsZero() && c.now().After(b.until) {
@@ -460,8 +460,8 @@ func (c *Compaction) handleFailure(ctx context.Context, r *replica, err error) {
 		"partition", r.Key.String(), "dir", r.dir.Path, "err", err)
 }
 
-// forgetIndexes drops the key indexes of partitions that are no longer hosted here or no longer compacted.
-func (c *Compaction) forgetIndexes() {
+// dropUnusedKeyIndexes drops the key indexes of partitions that are no longer hosted here or no longer compacted.
+func (c *Compaction) dropUnusedKeyIndexes() {
 	all, err := c.index.Partitions()
 	if err != nil {
 		c.logger.Warn("key index cannot be listed", "err", err)

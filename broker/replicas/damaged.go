@@ -30,9 +30,9 @@ func (m *Manager) findDamagedFolder(k logdir.Key) (damagedFolder, bool) {
 	return m.damaged[i], true
 }
 
-// hostDamaged hosts as offline the assigned partitions whose folders are damaged. It skips
+// registerDamagedReplicas hosts as offline the assigned partitions whose folders are damaged. It skips
 // a partition that has an intact folder in another directory.
-func (m *Manager) hostDamaged(img *image.Image) {
+func (m *Manager) registerDamagedReplicas(img *image.Image) {
 	for _, f := range m.damaged {
 		topic, ok := m.assignedTopic(img, f.Key)
 		if !ok {
@@ -41,7 +41,7 @@ func (m *Manager) hostDamaged(img *image.Image) {
 		f.Meta = logdir.PartitionMeta{Topic: topic.ID}
 		if m.hosted.lookup(f.TopicPartition()) == nil {
 			f.dir.replicas.Add(1)
-			m.hostOffline(f)
+			m.registerOfflineReplica(f)
 		}
 	}
 }
@@ -72,8 +72,8 @@ func (m *Manager) unknownTopicIDError(img *image.Image, f folder) error {
 	return f.BadPartitionMeta(fmt.Errorf("%w: topic id %s, that of the topic %s is %s; beside %s", logdir.ErrBadPartitionMeta, f.Meta.Topic, topic.Name, topic.ID, name))
 }
 
-// hostOffline registers a damaged folder's partition as an offline replica.
-func (m *Manager) hostOffline(f damagedFolder) {
+// registerOfflineReplica registers a damaged folder's partition as an offline replica.
+func (m *Manager) registerOfflineReplica(f damagedFolder) {
 	r := &replica{folder: f.folder, err: f.err, home: &atomic.Pointer[dir]{}, logStartMu: &disk.RWMutex{}}
 	r.home.Store(f.dir)
 	m.cfg.Logger.Error("replica is offline: its folder has records and does not say which topic they are of; it is kept as it is", "partition", f.Key.String(), "folder", f.Path(), "err", f.err,
@@ -83,9 +83,9 @@ func (m *Manager) hostOffline(f damagedFolder) {
 	m.dirReportDue.Store(true)
 }
 
-// setAsideUnclaimed renames the damaged folders that match no partition assigned here.
+// renameUnassignedDamagedFolders renames the damaged folders that match no partition assigned here.
 // Otherwise a partition that is created later would find its name taken.
-func (m *Manager) setAsideUnclaimed() {
+func (m *Manager) renameUnassignedDamagedFolders() {
 	for _, f := range m.damaged {
 		hosted := false
 		for _, r := range m.hosted.all() {
@@ -94,7 +94,7 @@ func (m *Manager) setAsideUnclaimed() {
 		if hosted || !isDamaged(f.err) {
 			continue
 		}
-		if aside, ok := m.setStray(f.folder); ok {
+		if aside, ok := m.renameAsStray(f.folder); ok {
 			m.cfg.Logger.Error("folder cannot be told whose it is, and no partition of its name belongs here: kept under another name", "partition", f.Key.String(), "folder", aside, "err", f.err,
 				"remedy", "its records are in there: remove it by hand if they are not missed")
 		}

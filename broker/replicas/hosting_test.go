@@ -68,7 +68,7 @@ func TestTheListenerIsToldWhatIsHosted(t *testing.T) {
 		// A log that had no descriptor for a moment comes back as another replica.
 		old := n.get(b, 0)
 		old.TakeOffline(syscall.EMFILE)
-		time.Sleep(3 * retryEvery)
+		time.Sleep(3 * failedReplicaRetryInterval)
 		synctest.Wait()
 		require.Equal(t, []string{"+b-0"}, listener.take())
 		require.NotSame(t, old, listener.latest[cluster.TopicPartition{Topic: b}])

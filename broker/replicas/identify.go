@@ -25,7 +25,7 @@ func (m *Manager) identifyFolder(d *dir, k logdir.Key) (f folder, empty bool, er
 	f.Folder, empty, err = logdir.ReadFolder(m.fs, d.Dir, k)
 	img := m.cfg.Watch.Image()
 	topic, placed := m.assignedTopic(img, k)
-	if !placed || f.Meta.Topic == topic.ID || err != nil && !isDamaged(err) || m.existsElsewhere(d, k) {
+	if !placed || f.Meta.Topic == topic.ID || err != nil && !isDamaged(err) || m.folderExistsInOtherDir(d, k) {
 		return f, empty, err
 	}
 	owner, readErr := locallog.OwnedBy(m.fs, f.Path(), logIdentity(topic.ID, k))
@@ -46,9 +46,9 @@ func (m *Manager) identifyFolder(d *dir, k logdir.Key) (f folder, empty bool, er
 	return f, false, disk.WriteFileAtomic(d.ballast, name, f.Meta.Encode())
 }
 
-// existsElsewhere reports whether another log directory has a folder of that name,
+// folderExistsInOtherDir reports whether another log directory has a folder of that name,
 // as an interrupted move leaves it.
-func (m *Manager) existsElsewhere(d *dir, k logdir.Key) bool {
+func (m *Manager) folderExistsInOtherDir(d *dir, k logdir.Key) bool {
 	return slices.ContainsFunc(m.dirs, func(other *dir) bool {
 		_, err := m.fs.Stat(path.Join(other.Path, k.String()))
 		return other != d && err == nil

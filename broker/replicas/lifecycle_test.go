@@ -334,7 +334,7 @@ func TestDiskThatFailsUnderAnAnswer(t *testing.T) {
 // TestManyPartitions opens and closes more replicas than are closed at once.
 func TestManyPartitions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const many = 2*closersMax + 10
+		const many = 2*concurrentLogClosesMax + 10
 		fs, ctl := disktest.NewCrash(1), newController(t)
 		n := startNode(t, fs, ctl, nil, twoDirs...)
 		n.activate()

@@ -111,14 +111,14 @@ const (
 const (
 	// earlySyncsMax bounds a directory's syncs that no ack or upload waits for.
 	earlySyncsMax = 2
-	// flushesMax bounds the syncs of one directory that run at once.
-	flushesMax = 64
-	// openersMax bounds the logs that are created at once.
-	openersMax = 8
-	// closersMax bounds the logs that are closed at once. Each waits for the disk
+	// concurrentFlushesPerDirMax bounds the syncs of one directory that run at once.
+	concurrentFlushesPerDirMax = 64
+	// concurrentLogOpensMax bounds the logs that are created at once.
+	concurrentLogOpensMax = 8
+	// concurrentLogClosesMax bounds the logs that are closed at once. Each waits for the disk
 	// most of the time, and a file system batches concurrent syncs: an orderly
 	// stop of thousands has only seconds.
-	closersMax = 64
+	concurrentLogClosesMax = 64
 )
 
 // Manager hosts the replicas of this broker. See the package comment.
@@ -177,7 +177,7 @@ type Manager struct {
 	replicatedOnce sync.Once
 	counters       partition.Counters
 	notifyMu       sync.Mutex    // held over calls of Config.Replication
-	promotions     chan struct{} // a semaphore of size promotionsMax
+	promotions     chan struct{} // a semaphore of size concurrentPromotionsMax
 	// roleChange is closed and replaced when LeadershipApplied may have changed.
 	roleChange atomic.Pointer[chan struct{}]
 
@@ -215,7 +215,7 @@ func New(cfg Config) *Manager {
 	for _, d := range m.dirs {
 		d.writers = locallog.NewWriters(func() int { return max(cfg.Descriptors.WritersMax(m.handles.Lingering())/len(m.dirs), 1) })
 	}
-	m.replicated, m.promotions, m.assignNow = make(chan struct{}), make(chan struct{}, promotionsMax), make(chan struct{}, 1)
+	m.replicated, m.promotions, m.assignNow = make(chan struct{}), make(chan struct{}, concurrentPromotionsMax), make(chan struct{}, 1)
 	m.roleChange.Store(new(make(chan struct{})))
 	m.dirReportDue.Store(true)
 	m.epoch.Store(int64(cluster.NoBrokerEpoch))
@@ -232,7 +232,7 @@ func New(cfg Config) *Manager {
 	}
 	m.Moves = &Moves{
 		ctx: m.ctx, host: m, applying: &m.applying, dirs: m.dirs, hosted: &m.hosted, settings: m.settings, throttles: cfg.Throttles,
-		fs: cfg.FS, now: cfg.Now, logger: cfg.Logger, slots: make(chan struct{}, movesMax), byPartition: map[cluster.TopicPartition]*move{},
+		fs: cfg.FS, now: cfg.Now, logger: cfg.Logger, slots: make(chan struct{}, concurrentMovesMax), byPartition: map[cluster.TopicPartition]*move{},
 	}
 	m.Compaction = newCompaction(cfg, &m.hosted, m.settings, m.Moves.copying)
 	return m
@@ -255,9 +255,9 @@ func (m *Manager) Start(ctx context.Context) error {
 	m.workers.Go(func() { m.Retention.run(m.ctx) })
 	m.workers.Go(func() { m.Compaction.run(m.ctx) })
 	m.workers.Go(m.runBackfill)
-	m.workers.Go(m.runAssigner)
+	m.workers.Go(m.runDirAssignmentReporter)
 	m.workers.Go(m.runISRChecks)
-	m.workers.Go(m.runRoles)
+	m.workers.Go(m.runRoleChanges)
 	m.unsub = append(m.unsub, m.cfg.Watch.Subscribe(m.inbox.onImage))
 	if catalog := m.cfg.Watch.Catalog(); catalog != nil {
 		m.unsub = append(m.unsub, catalog.SubscribeCatalog(m.inbox.onCatalogChange), catalog.SubscribeCatalog(m.hosted.changes.Touch))
@@ -317,7 +317,7 @@ func (m *Manager) LeadershipApplied(tp cluster.TopicPartition) bool {
 // Ready reports whether this broker leads every partition that the image says it should,
 // apart from those in failed log directories. If not, it gives the reasons.
 func (m *Manager) Ready() (bool, []finding.Finding) {
-	reasons, waiting, starved := m.notReady()
+	reasons, waiting, starved := m.notReadyReasons()
 	if waiting != "" {
 		reasons = append(reasons, finding.Finding{Code: "partitions-are-not-led-yet", Text: waiting})
 	}
@@ -329,14 +329,14 @@ func (m *Manager) Ready() (bool, []finding.Finding) {
 }
 
 // Servable is like Ready, but ignores the replicas that could not be opened, and names up
-// to reasonsMax of them. starved counts those that only lack a file descriptor. They leave
+// to notReadyReasonsMax of them. starved counts those that only lack a file descriptor. They leave
 // the broker ready, so that an operator can reach it.
 func (m *Manager) Servable() (ok bool, unopened []string, starved int) {
-	found, waiting, starved := m.notReady()
+	found, waiting, starved := m.notReadyReasons()
 	return waiting == "", finding.Texts(found), starved
 }
 
-func (m *Manager) notReady() (unopened []finding.Finding, waiting string, starved int) {
+func (m *Manager) notReadyReasons() (unopened []finding.Finding, waiting string, starved int) {
 	img := m.cfg.Watch.Image()
 	if m.AppliedIndex() < img.Index() && m.AppliedIndex() == 0 {
 		return nil, "replicas: the metadata image is not applied yet", 0
@@ -353,7 +353,7 @@ func (m *Manager) notReady() (unopened []finding.Finding, waiting string, starve
 		if r.p == nil {
 			if disk.IsOutOfDescriptors(r.err) {
 				starved++
-			} else if len(unopened) < reasonsMax {
+			} else if len(unopened) < notReadyReasonsMax {
 				unopened = append(unopened, finding.Finding{Code: "replica-is-offline", Topics: []string{t.Name}, Text: fmt.Sprintf("replicas: %s is offline: %v", r.Key, r.err)})
 			}
 		} else if epoch, leads := r.p.Leading(); !leads || epoch != want.LeaderEpoch {
@@ -366,7 +366,7 @@ func (m *Manager) notReady() (unopened []finding.Finding, waiting string, starve
 	return unopened, waiting, starved
 }
 
-const reasonsMax = 5
+const notReadyReasonsMax = 5
 
 // OfflineDirs returns the directories that failed.
 func (m *Manager) OfflineDirs() []cluster.DirectoryID {

@@ -58,13 +58,13 @@ func hasPeers(img *image.Image, tp cluster.TopicPartition) bool {
 	return ok && len(p.Replicas) > 1
 }
 
-// firstHole returns the first offset of a lost segment that the tier does not have and
+// firstOffsetToRefetch returns the first offset of a lost segment that the tier does not have and
 // a peer may, or NoOffset.
-func firstHole(settings config.Topic, cfg locallog.Config, log *locallog.Log) cluster.Offset {
+func firstOffsetToRefetch(settings config.Topic, cfg locallog.Config, log *locallog.Log) cluster.Offset {
 	if !cfg.Replicated {
 		return cluster.NoOffset
 	}
-	dense, needed := showsLosses(settings, log), max(cfg.LogStart, cfg.RemoteEnd)
+	dense, needed := gapsMeanLostSegments(settings, log), max(cfg.LogStart, cfg.RemoteEnd)
 	if dense && cfg.LogStart != cluster.NoOffset && needed < log.LocalStartOffset() {
 		return cfg.LogStart
 	}
@@ -76,15 +76,15 @@ func firstHole(settings config.Topic, cfg locallog.Config, log *locallog.Log) cl
 	return cluster.NoOffset
 }
 
-// showsLosses reports whether the gaps in Log.LostRanges are lost segments. In a log that is
+// gapsMeanLostSegments reports whether the gaps in Log.LostRanges are lost segments. In a log that is
 // compacted locally, only a lost tail can be told from a gap.
-func showsLosses(settings config.Topic, log *locallog.Log) bool {
+func gapsMeanLostSegments(settings config.Topic, log *locallog.Log) bool {
 	return settings.Tiered || !settings.CleanupPolicy.Compact() && !log.Compacted()
 }
 
-// acceptLoss lowers the checkpoints of a log that lost its last records, before new ones are appended. Until the controller
+// lowerCheckpointsAfterLoss lowers the checkpoints of a log that lost its last records, before new ones are appended. Until the controller
 // was told, the higher checkpoints were kept as evidence of the loss.
-func (m *Manager) acceptLoss(r *replica) error {
+func (m *Manager) lowerCheckpointsAfterLoss(r *replica) error {
 	if r.role.hole == cluster.NoOffset {
 		return nil
 	}

@@ -31,10 +31,10 @@ const (
 )
 
 const (
-	// moveBytes is the size of one copy step.
-	moveBytes = 1 << 20
-	// movesMax bounds the copies that run at once; others wait.
-	movesMax = 2
+	// moveCopyChunkBytes is the size of one copy step.
+	moveCopyChunkBytes = 1 << 20
+	// concurrentMovesMax bounds the copies that run at once; others wait.
+	concurrentMovesMax = 2
 	// moveAttempts limits how often a copy restarts because the source log was trimmed or reset.
 	moveAttempts = 5
 	movePause    = 100 * time.Millisecond
@@ -54,7 +54,7 @@ type Moves struct {
 	logger    *slog.Logger
 
 	interrupted []interruptedMove // moves that the last shutdown interrupted; guarded by applying
-	slots       chan struct{}     // a semaphore of size movesMax
+	slots       chan struct{}     // a semaphore of size concurrentMovesMax
 	workers     sync.WaitGroup
 	mu          sync.Mutex
 	byPartition map[cluster.TopicPartition]*move
@@ -156,8 +156,8 @@ func (m *Moves) copying(tp cluster.TopicPartition) bool {
 	return mv != nil && mv.copy.Load() != nil
 }
 
-// underWay returns the moves that run or wait.
-func (m *Moves) underWay() map[cluster.TopicPartition]*move {
+// activeMoves returns the moves that run or wait.
+func (m *Moves) activeMoves() map[cluster.TopicPartition]*move {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return maps.Clone(m.byPartition)
@@ -257,7 +257,7 @@ func (m *Moves) copyAll(ctx context.Context, r *replica, mv *move, log *locallog
 	mv.copy.Store(log)
 	pace := m.throttles.BetweenDirs()
 	for synced := false; ; {
-		step, err := pace.Await(ctx, moveBytes)
+		step, err := pace.Await(ctx, moveCopyChunkBytes)
 		if err != nil {
 			return 0, err
 		}
@@ -307,7 +307,7 @@ func (m *Moves) swapInCopy(ctx context.Context, r *replica, mv *move, f folder, 
 	moved := &replica{folder: f, p: r.p, home: r.home, logStartMu: r.logStartMu, role: r.role}
 	err := r.p.SwapLog(changes, func(old *locallog.Log) (*locallog.Log, error) {
 		for {
-			if n, err := old.CopyNextBatches(log, moveBytes); err != nil {
+			if n, err := old.CopyNextBatches(log, moveCopyChunkBytes); err != nil {
 				return nil, err
 			} else if n == 0 {
 				break

@@ -28,7 +28,7 @@ func (m *Manager) openAll(ctx context.Context) error {
 			return err
 		}
 		if d.Clean && d.Epoch >= 0 && uint64(d.Epoch) > m.maxMetadataIndex() {
-			return m.metadataLost(d.Path, "was closed", uint64(d.Epoch))
+			return m.metadataLostError(d.Path, "was closed", uint64(d.Epoch))
 		}
 	}
 	for _, d := range m.dirs {
@@ -49,7 +49,7 @@ func (m *Manager) openAll(ctx context.Context) error {
 	img := m.cfg.Watch.Image()
 	for _, f := range found {
 		if f.Meta.Index != logdir.IndexUnknown && f.Meta.Index > m.maxMetadataIndex() {
-			return m.metadataLost(f.Path(), "was made", f.Meta.Index)
+			return m.metadataLostError(f.Path(), "was made", f.Meta.Index)
 		}
 	}
 	var hosted []folder
@@ -71,12 +71,12 @@ func (m *Manager) openAll(ctx context.Context) error {
 		m.openReplica(m.settings.topic(img, topic), hosted[i], openExistingFolder)
 		m.hook(StepStartupRecovery)
 	})
-	m.hostDamaged(img)
+	m.registerDamagedReplicas(img)
 	m.findMissingReplicas(img)
 	if err := ctx.Err(); err != nil {
 		return fmt.Errorf("start cancelled: %w", err)
 	}
-	m.reportNewerThanDirs(img)
+	m.logReplicasMissingFromOutdatedDirs(img)
 	for _, d := range m.dirs {
 		m.reportLostFolders(img, d, found)
 		m.dropOrphanCheckpoints(d, found)
@@ -92,7 +92,7 @@ func (m *Manager) maxMetadataIndex() uint64 {
 	return m.cfg.Watch.Image().Index()
 }
 
-func (m *Manager) metadataLost(name, what string, index uint64) error {
+func (m *Manager) metadataLostError(name, what string, index uint64) error {
 	return &logdir.Error{
 		Dir:    name,
 		Reason: fmt.Sprintf("it %s at metadata index %d, but %s ends at %d: what was decided in between is lost", what, index, m.cfg.Broker.MetadataLogDir, m.maxMetadataIndex()),
@@ -126,7 +126,7 @@ func (m *Manager) openDir(d *dir) ([]folder, error) {
 		switch {
 		case errors.Is(err, logdir.ErrTornMeta) && f.NeverSynced(m.fs):
 			// A power loss left this folder incomplete. Nothing in it counted as flushed (M8).
-			if aside, ok := m.setStray(f); ok {
+			if aside, ok := m.renameAsStray(f); ok {
 				m.cfg.Logger.Error("folder of a new partition was not written to its end and cannot be told whose it is: kept under another name, the partition begins anew", "partition", k.String(), "folder", aside, "err", err,
 					"remedy", "it has records that no disk had confirmed: to have them back stop the broker, write its "+logdir.PartitionName+" again with the id of its topic, and let it take the place of the new folder")
 			}
@@ -191,9 +191,9 @@ func (m *Manager) reportLostFolders(img *image.Image, d *dir, found []folder) {
 	}
 }
 
-// reportNewerThanDirs logs the replicas that have no folder because their log directory is an outdated copy from before
+// logReplicasMissingFromOutdatedDirs logs the replicas that have no folder because their log directory is an outdated copy from before
 // their creation. Other missing folders prove nothing: the broker may have stopped before it created them.
-func (m *Manager) reportNewerThanDirs(img *image.Image) {
+func (m *Manager) logReplicasMissingFromOutdatedDirs(img *image.Image) {
 	dirs := m.dirs
 	if !slices.ContainsFunc(dirs, func(d *dir) bool { return d.Outdated }) {
 		return

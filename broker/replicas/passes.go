@@ -51,7 +51,7 @@ func (m *Manager) runHousekeeping() {
 			sweepAt = began.Add(min(time.Duration(m.sweep(queue, &flushes))*sweepPausePerReplica, sweepPauseMax))
 		}
 		flushes.start()
-		m.removeDue(now)
+		m.removeExpiredFolders(now)
 		if recovery.due(now) {
 			m.checkpoint(recoveryPoints)
 		}
@@ -119,20 +119,20 @@ func (m *Manager) sweep(queue *due.Queue, f *flushQueue) (looked int) {
 		if r.p.FlushDue() {
 			f.waiting[r.p] = struct{}{}
 		}
-		return m.sweepOne(r)
+		return m.maintainReplica(r)
 	})
 	return looked
 }
 
-// sweepOne returns when the replica is due again. A replica that fails goes offline and
+// maintainReplica returns when the replica is due again. A replica that fails goes offline and
 // logs the error itself, and Space logs a full disk.
-func (m *Manager) sweepOne(r *replica) time.Time {
+func (m *Manager) maintainReplica(r *replica) time.Time {
 	next, err := r.p.Sweep()
 	if err == nil || errors.Is(err, partition.ErrDiskFull) {
 		err = cmp.Or(r.p.RollIfDue(), err)
 	}
 	if err == nil || errors.Is(err, partition.ErrDiskFull) {
-		err = cmp.Or(m.trimBelowFloor(r), err)
+		err = cmp.Or(m.trimRemotelyCompactedSegments(r), err)
 	}
 	if err == nil || r.p.LogState().Offline != nil {
 		return next
@@ -143,9 +143,9 @@ func (m *Manager) sweepOne(r *replica) time.Time {
 	return m.cfg.Now()
 }
 
-// trimBelowFloor removes the local segments whose offsets were compacted in the remote tier. It does not wait for the next
+// trimRemotelyCompactedSegments removes the local segments whose offsets were compacted in the remote tier. It does not wait for the next
 // retention pass, because they may hold values that must be erased.
-func (m *Manager) trimBelowFloor(r *replica) error {
+func (m *Manager) trimRemotelyCompactedSegments(r *replica) error {
 	removed, bytes, err := r.p.TrimBelowFloor()
 	m.Retention.countRemoved(r, removed, bytes, cleaner.ReasonCompactedRemotely)
 	return err
@@ -174,7 +174,7 @@ func (m *Manager) DescribeReplica(tp cluster.TopicPartition) (ReplicaReport, err
 	var o ReplicaReport
 	o.Plan, o.Status = m.Retention.plan(r, false)
 	o.Settings = r.p.Settings()
-	if compacts(o.Settings) {
+	if isCompactedLocally(o.Settings) {
 		o.Compaction = m.Compaction.status(tp)
 	}
 	if n := len(o.Status.Segments); n > 0 {

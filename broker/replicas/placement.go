@@ -20,8 +20,8 @@ const (
 	replicasPerReportMax = 1000
 )
 
-// runAssigner reports each replica's log directory to the controller when it changes.
-func (m *Manager) runAssigner() {
+// runDirAssignmentReporter reports each replica's log directory to the controller when it changes.
+func (m *Manager) runDirAssignmentReporter() {
 	tick := time.NewTicker(reportDirsEvery)
 	defer tick.Stop()
 	for {
@@ -60,7 +60,7 @@ func (m *Manager) unreportedDirs() (wrong map[cluster.TopicPartition]cluster.Dir
 	for tp, r := range m.hosted.all() {
 		switch _, p, ok := img.Partition(tp); {
 		case !ok || r.dir.Unlisted != nil || !slices.Contains(p.Replicas, m.self):
-		case r.unreportedLoss(m.self, p):
+		case r.hasUnreportedDataLoss(m.self, p):
 			wrong[tp], incomplete = cluster.LostDirectory, append(incomplete, tp)
 		case p.Dir(m.self) != r.reportedDir(p):
 			wrong[tp] = r.reportedDir(p)
@@ -123,7 +123,7 @@ type DirSizes struct {
 
 // DirSizes describes every log directory.
 func (m *Manager) DirSizes() []DirSizes {
-	copies := m.Moves.underWay()
+	copies := m.Moves.activeMoves()
 	var out []DirSizes
 	for _, d := range m.dirs {
 		s := DirSizes{Path: logdir.AbsolutePath(d.Path), Offline: d.offlineErr(), Cordoned: m.settings.isCordoned(d), TotalBytes: -1, UsableBytes: -1}

@@ -104,9 +104,9 @@ func (m *Manager) dropUnhostedCheckpoints(d *dir) {
 	}
 }
 
-// removeDue removes the folders whose delay has passed. Failed removals are
+// removeExpiredFolders removes the folders whose delay has passed. Failed removals are
 // retried.
-func (m *Manager) removeDue(now time.Time) {
+func (m *Manager) removeExpiredFolders(now time.Time) {
 	m.applying.Lock()
 	var due, rest []pendingRemoval
 	for _, r := range m.removals {
@@ -125,7 +125,7 @@ func (m *Manager) removeDue(now time.Time) {
 		}
 		if err != nil {
 			m.cfg.Logger.Warn("folder of a deleted replica cannot be removed yet", "folder", r.path, "err", err)
-			r.due = now.Add(retryEvery)
+			r.due = now.Add(failedReplicaRetryInterval)
 			m.applying.Lock()
 			m.removals = append(m.removals, r)
 			m.applying.Unlock()
@@ -150,7 +150,7 @@ func (m *Manager) resolveUnknownFolders(img *image.Image) bool {
 		}
 		return err != nil
 	})
-	m.hostDamaged(img)
+	m.registerDamagedReplicas(img)
 	dirs := map[*dir]struct{}{}
 	for _, f := range unknown {
 		topic, p, ok := img.Partition(f.TopicPartition())
@@ -161,22 +161,22 @@ func (m *Manager) resolveUnknownFolders(img *image.Image) bool {
 		case f.Meta.Index <= img.Index():
 			m.scheduleFolderRemoval(f, 0)
 		default:
-			if aside, ok := m.setStray(f); ok {
+			if aside, ok := m.renameAsStray(f); ok {
 				m.cfg.Logger.Error("folder of a partition that the cluster does not know: kept under another name, remove it by hand",
 					"partition", f.Key.String(), "topic_id", f.Meta.Topic.String(), "folder", aside)
 			}
 		}
 		dirs[f.dir] = struct{}{}
 	}
-	m.setAsideUnclaimed()
+	m.renameUnassignedDamagedFolders()
 	for d := range dirs {
 		m.dropUnhostedCheckpoints(d)
 	}
 	return true
 }
 
-// setStray renames a folder to a -stray name, which is kept but never opened, and returns that name.
-func (m *Manager) setStray(f folder) (aside string, ok bool) {
+// renameAsStray renames a folder to a -stray name, which is kept but never opened, and returns that name.
+func (m *Manager) renameAsStray(f folder) (aside string, ok bool) {
 	aside, err := logdir.SetAside(m.fs, f.Folder, logdir.StraySuffix)
 	if err != nil {
 		m.cfg.Logger.Error("stray folder cannot be renamed", "folder", f.Path(), "err", err)
@@ -208,5 +208,5 @@ func (m *Manager) removeDeletedFoldersNow(d *dir) {
 		}
 	}
 	m.applying.Unlock()
-	m.removeDue(m.cfg.Now())
+	m.removeExpiredFolders(m.cfg.Now())
 }

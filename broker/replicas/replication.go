@@ -53,15 +53,15 @@ const (
 	isrPauseMax        = time.Second
 )
 
-// isrPause returns the least pause after a check of that many replicas. It delays the
+// pauseAfterISRCheck returns the least pause after a check of that many replicas. It delays the
 // removal of a lagging follower by at most a tenth of lagMax.
-func isrPause(checked int, lagMax time.Duration) time.Duration {
+func pauseAfterISRCheck(checked int, lagMax time.Duration) time.Duration {
 	return min(time.Duration(checked)*isrPausePerReplica, lagMax/10, isrPauseMax)
 }
 
-// awaitReplicated blocks until a hosted partition has more than one replica, so that a single broker does no replication
+// awaitFirstReplicatedPartition blocks until a hosted partition has more than one replica, so that a single broker does no replication
 // work. It returns false if the manager closes first.
-func (m *Manager) awaitReplicated() bool {
+func (m *Manager) awaitFirstReplicatedPartition() bool {
 	select {
 	case <-m.replicated:
 		return true
@@ -72,7 +72,7 @@ func (m *Manager) awaitReplicated() bool {
 
 // runISRChecks periodically checks for lagging followers. It has its own goroutine, so that a slow disk does not delay it.
 func (m *Manager) runISRChecks() {
-	if m.cfg.ISR == nil || !m.awaitReplicated() {
+	if m.cfg.ISR == nil || !m.awaitFirstReplicatedPartition() {
 		return
 	}
 	lagMax := m.cfg.Broker.ReplicaLagMax
@@ -91,7 +91,7 @@ func (m *Manager) runISRChecks() {
 			checked++
 			return r.p.CheckISR(now, lagMax)
 		})
-		if pause := isrPause(checked, lagMax); pause > every {
+		if pause := pauseAfterISRCheck(checked, lagMax); pause > every {
 			chans.Sleep(m.ctx, pause)
 		}
 		queue.WaitUntilDue(m.ctx, time.Now(), time.Minute)
@@ -127,7 +127,7 @@ func (m *Manager) checkpointError(d *dir, err error) error {
 		return nil
 	}
 	m.handleDirError(d, err)
-	if noSpace(err) {
+	if isDiskFullError(err) {
 		return fmt.Errorf("%w: %w", partition.ErrDiskFull, err)
 	}
 	return fmt.Errorf("%w: %w", partition.ErrStorage, err)

@@ -212,7 +212,7 @@ func TestRolesWaitNeitherForTheStoreNorForOtherLogs(t *testing.T) {
 		fs := disktest.NewFault(disktest.NewCrash(1), nil)
 		n, tp := withPeer(t, fs)
 		n.m.applying.Lock()
-		tiered := cluster.TopicPartition{Topic: n.ctl.create("tiered", 2*roleChangersMax, nil)}
+		tiered := cluster.TopicPartition{Topic: n.ctl.create("tiered", 2*concurrentRoleChangesMax, nil)}
 		n.m.cfg.Remote = hangingTier{topic: tiered.Topic}
 		n.m.applying.Unlock()
 		synctest.Wait()
@@ -253,8 +253,8 @@ func TestAwaitLeadershipWakesOnceTheReplicaLeads(t *testing.T) {
 }
 
 func TestPauseAfterAnISRCheckIsShortBesideTheAllowedLag(t *testing.T) {
-	require.Less(t, isrPause(200, 30*time.Second), isrCheckMin, "a small cluster keeps its pace")
-	require.Greater(t, isrPause(5000, 30*time.Second), isrCheckMax)
-	require.Equal(t, time.Second, isrPause(1_000_000, 30*time.Second))
-	require.Equal(t, 200*time.Millisecond, isrPause(1_000_000, 2*time.Second))
+	require.Less(t, pauseAfterISRCheck(200, 30*time.Second), isrCheckMin, "a small cluster keeps its pace")
+	require.Greater(t, pauseAfterISRCheck(5000, 30*time.Second), isrCheckMax)
+	require.Equal(t, time.Second, pauseAfterISRCheck(1_000_000, 30*time.Second))
+	require.Equal(t, 200*time.Millisecond, pauseAfterISRCheck(1_000_000, 2*time.Second))
 }

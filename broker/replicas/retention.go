@@ -18,9 +18,9 @@ import (
 // retentionStepTimeout bounds one step of a retention pass that waits for the controller.
 const retentionStepTimeout = 10 * time.Second
 
-// trimCopyMax is the most bytes that retention copies to remove deleted records from a partly deleted segment. The limit
+// segmentTrimCopyBytesMax is the most bytes that retention copies to remove deleted records from a partly deleted segment. The limit
 // matters because some applications delete records in every retention interval.
-const trimCopyMax = 64 << 20
+const segmentTrimCopyBytesMax = 64 << 20
 
 // Retention removes the local segments that are past their topic's limits, and
 // counts the segments that are removed for any reason.
@@ -66,7 +66,7 @@ func (t *Retention) run(ctx context.Context) {
 		}
 		future := 0
 		t.hosted.visit(ctx, queue, t.now(), func(r *replica) time.Time {
-			next, stamped := t.retainOne(ctx, r)
+			next, stamped := t.applyAndReschedule(ctx, r)
 			future += stamped
 			return next
 		})
@@ -75,15 +75,15 @@ func (t *Retention) run(ctx context.Context) {
 	}
 }
 
-// retainOne runs one pass over one replica and logs a failure, unless the replica was
+// applyAndReschedule runs one pass over one replica and logs a failure, unless the replica was
 // deleted or lost its leadership meanwhile. It returns when the next pass is due, and the
 // number of segments with a timestamp in the future.
-func (t *Retention) retainOne(ctx context.Context, r *replica) (next time.Time, future int) {
+func (t *Retention) applyAndReschedule(ctx context.Context, r *replica) (next time.Time, future int) {
 	now := t.now()
 	if r.p.CheckWritable() != nil {
 		return now, 0
 	}
-	plan, err := t.retain(ctx, r, true)
+	plan, err := t.applyToReplica(ctx, r, true)
 	// Stay due: a removal may have to wait for the store, and each pass recounts the segments
 	// with future timestamps.
 	if next = plan.Next; err != nil || len(plan.Removals) > 0 || plan.FutureStamped > 0 {
@@ -99,8 +99,8 @@ func (t *Retention) retainOne(ctx context.Context, r *replica) (next time.Time, 
 	return next, plan.FutureStamped
 }
 
-// retain applies retention to one replica. It waits for the object store only if recheck is true.
-func (t *Retention) retain(ctx context.Context, r *replica, recheck bool) (plan cleaner.RetentionPlan, err error) {
+// applyToReplica applies retention to one replica. It waits for the object store only if recheck is true.
+func (t *Retention) applyToReplica(ctx context.Context, r *replica, recheck bool) (plan cleaner.RetentionPlan, err error) {
 	if s := r.p.Settings(); s.CleanupPolicy.Delete() || s.Tiered {
 		if err := r.p.VerifyMaxTimestamps(); err != nil {
 			return plan, err
@@ -130,12 +130,12 @@ func (t *Retention) retain(ctx context.Context, r *replica, recheck bool) (plan 
 			return plan, err
 		}
 	}
-	return plan, t.trimInside(ctx, r, r.p.LogStartOffset(), trimCopyMax, cleaner.ReasonLogStart)
+	return plan, t.trimWithinFirstSegment(ctx, r, r.p.LogStartOffset(), segmentTrimCopyBytesMax, cleaner.ReasonLogStart)
 }
 
-// trimInside removes the first segment's records below an offset by copying the remaining records. The copy may use up to
+// trimWithinFirstSegment removes the first segment's records below an offset by copying the remaining records. The copy may use up to
 // half of the free disk space.
-func (t *Retention) trimInside(ctx context.Context, r *replica, below cluster.Offset, copyMax int64, why cleaner.Reason) error {
+func (t *Retention) trimWithinFirstSegment(ctx context.Context, r *replica, below cluster.Offset, copyMax int64, why cleaner.Reason) error {
 	freed, err := r.p.TrimWithinSegment(ctx, below, min(copyMax, r.dir.freeBytes.Load()/2))
 	if freed > 0 {
 		t.countRemoved(r, 1, freed, why)

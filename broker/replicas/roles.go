@@ -14,11 +14,11 @@ import (
 )
 
 const (
-	// roleChangersMax bounds the role changes that run at once. One may wait for a
+	// concurrentRoleChangesMax bounds the role changes that run at once. One may wait for a
 	// write to its own log.
-	roleChangersMax = 16
-	// promotionsMax bounds the new leaders that read the object store at once.
-	promotionsMax = 8
+	concurrentRoleChangesMax = 16
+	// concurrentPromotionsMax bounds the new leaders that read the object store at once.
+	concurrentPromotionsMax = 8
 )
 
 // roleState is the manager's record of an open replica's role. Its lock orders the
@@ -32,14 +32,14 @@ type roleState struct {
 	hole      cluster.Offset // the first offset of a lost segment, or NoOffset
 	// incomplete is true if records were found missing after the broker registered. It needs no lock.
 	incomplete atomic.Bool
-	// checked is the partition's metadata at the time checkLeader last succeeded. It needs no lock.
+	// checked is the partition's metadata at the time verifyLeaderFiles last succeeded. It needs no lock.
 	checked atomic.Pointer[image.Partition]
 }
 
-// runRoles applies leadership changes to the open replicas. The applier does so too,
+// runRoleChanges applies leadership changes to the open replicas. The applier does so too,
 // but may be busy for seconds with opening or deleting logs (M9).
-func (m *Manager) runRoles() {
-	if !m.awaitReplicated() {
+func (m *Manager) runRoleChanges() {
+	if !m.awaitFirstReplicatedPartition() {
 		return
 	}
 	changes := changeInbox{kick: make(chan struct{}, 1)}
@@ -52,13 +52,13 @@ func (m *Manager) runRoles() {
 		}
 		touched := slices.DeleteFunc(changes.take().affectedReplicas(&m.hosted), func(r *replica) bool { return r.p == nil })
 		// Errors are ignored here: the applier handles the same image, and retries and logs any failure.
-		parallel(len(touched), roleChangersMax, func(i int) { _ = m.takeRole(touched[i]) })
+		parallel(len(touched), concurrentRoleChangesMax, func(i int) { _ = m.applyLatestRole(touched[i]) })
 	}
 }
 
-// takeRole applies the role from the newest metadata image to an open replica. If a new leader must read the object store,
+// applyLatestRole applies the role from the newest metadata image to an open replica. If a new leader must read the object store,
 // the change completes in the background. Errors are retriable.
-func (m *Manager) takeRole(r *replica) error {
+func (m *Manager) applyLatestRole(r *replica) error {
 	defer m.wakeLeadershipWaiters()
 	r.role.Lock()
 	defer r.role.Unlock()
@@ -102,14 +102,14 @@ func (m *Manager) beginRole(r *replica) (finish func(context.Context) error, err
 		// The replica keeps what it has until the controller has chosen a leader.
 	case m.needsLeaderCheck(r, want):
 		return func(ctx context.Context) error {
-			err := m.checkLeader(ctx, want.Leader, r.TopicPartition())
+			err := m.verifyLeaderFiles(ctx, want.Leader, r.TopicPartition())
 			if err == nil {
 				r.role.checked.Store(want)
 			}
 			return err
 		}, nil
 	default:
-		if err := m.acceptLoss(r); err != nil {
+		if err := m.lowerCheckpointsAfterLoss(r); err != nil {
 			return nil, err
 		}
 		finish, err = r.p.BeginRole(partition.Leadership{
@@ -137,7 +137,7 @@ func (m *Manager) beginRole(r *replica) (finish func(context.Context) error, err
 	return finish, nil
 }
 
-// needsLeaderCheck reports whether refetchLostSegment would remove records before checkLeader; r.role is locked.
+// needsLeaderCheck reports whether refetchLostSegment would remove records before verifyLeaderFiles; r.role is locked.
 func (m *Manager) needsLeaderCheck(r *replica, want *image.Partition) bool {
 	removes := r.role.hole != cluster.NoOffset && r.role.hole < r.p.LogEndOffset() && !slices.Contains(want.ISR, m.self)
 	return removes && m.cfg.CheckLeader != nil && r.role.checked.Load() != want
@@ -172,7 +172,7 @@ func (m *Manager) promote(r *replica) {
 			reported = true
 			m.cfg.Logger.Warn("replica cannot take its role yet", "topic", r.Key.Topic, "partition", r.Key.Partition, "err", err)
 		}
-		if !chans.Sleep(m.ctx, retryEvery) {
+		if !chans.Sleep(m.ctx, failedReplicaRetryInterval) {
 			return
 		}
 	}

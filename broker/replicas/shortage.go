@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// probeEvery is how often a directory that refused a write is tested.
-	probeEvery = time.Second
+	// testWriteInterval is how often a directory that refused a write is tested.
+	testWriteInterval = time.Second
 	// A test write of probeFiles files and probeBytes bytes must succeed before clients write again.
 	probeFiles = 16
 	probeBytes = 2 << 20
@@ -47,8 +47,8 @@ func (d *dir) shortage() partition.DiskShortage {
 	return partition.NoBytes
 }
 
-// remedyFor tells an operator how to end a shortage.
-func remedyFor(s partition.DiskShortage) string {
+// diskShortageAdvice tells an operator how to end a shortage.
+func diskShortageAdvice(s partition.DiskShortage) string {
 	const free = "delete topics or records, lower retention.bytes, local.retention.bytes or, of a compacted topic, min.cleanable.dirty.ratio, or move replicas to another log directory"
 	switch s {
 	case partition.OverQuota:
@@ -69,7 +69,7 @@ func (s *Space) probe(d *dir, u disk.Usage, now time.Time) bool {
 	if !h.refused.Load() && (!h.fewInodes.Load() || now.Sub(h.probed) < inodeRecheckEvery) {
 		return false
 	}
-	if u.FreeBytes < h.resumeThreshold(u, s.reserve) || now.Sub(h.probed) < probeEvery {
+	if u.FreeBytes < h.resumeThreshold(u, s.reserve) || now.Sub(h.probed) < testWriteInterval {
 		return false
 	}
 	if h.refused.Load() && h.loggedAt.IsZero() {

@@ -20,8 +20,8 @@ import (
 const (
 	// logDiskFullEvery is how often a full directory is named in the log.
 	logDiskFullEvery = time.Minute
-	// freeSpaceEvery is how often a full directory is searched for removable files.
-	freeSpaceEvery = time.Second
+	// reclaimSpaceInterval is how often a full directory is searched for removable files.
+	reclaimSpaceInterval = time.Second
 	// Within nearReserveBytes of the reserve, a write checks free space itself if the
 	// last check is older than nearReserveCheckEvery. A fast disk could use up the reserve
 	// between two housekeeping checks.
@@ -50,8 +50,8 @@ type Space struct {
 	logger                  *slog.Logger
 }
 
-// noSpace reports whether err means that the disk is full.
-func noSpace(err error) bool {
+// isDiskFullError reports whether err means that the disk is full.
+func isDiskFullError(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
@@ -131,11 +131,11 @@ func (s *Space) newBallast(d *dir) *disk.Ballast {
 
 // ensureBallast creates the file that reserves space for checkpoints, and recreates it after use.
 func (s *Space) ensureBallast(d *dir, now time.Time) {
-	if !s.keepsBallast || d.room.underPressure || now.Sub(d.room.tended) < probeEvery {
+	if !s.keepsBallast || d.room.underPressure || now.Sub(d.room.tended) < testWriteInterval {
 		return
 	}
 	d.room.tended = now
-	if err := d.ballast.Reserve(s.reserve); err != nil && !noSpace(err) {
+	if err := d.ballast.Reserve(s.reserve); err != nil && !isDiskFullError(err) {
 		s.handleDirError(d, err)
 	}
 }
@@ -160,9 +160,9 @@ func (s *Space) check(ctx context.Context, now time.Time) {
 			d.room.loggedAt = time.Time{}
 			s.logger.Info("log directory has room again: clients write", "dir", d.Path, "free_bytes", usage.FreeBytes, "reserved_bytes", s.reserve)
 		}
-		if d.room.underPressure && (began || now.Sub(d.room.relieve) >= freeSpaceEvery) {
+		if d.room.underPressure && (began || now.Sub(d.room.relieve) >= reclaimSpaceInterval) {
 			d.room.relieve = now
-			s.freeSpace(ctx, d)
+			s.reclaimSpace(ctx, d)
 		}
 		s.ensureBallast(d, now)
 	}
@@ -186,7 +186,7 @@ func (s *Space) logDiskFull(d *dir, u disk.Usage) {
 	attrs := []any{
 		"dir", d.Path, "free_bytes", u.FreeBytes, "total_bytes", u.TotalBytes, "disk.reserved.bytes", s.reserve,
 		"resumes_at_bytes", d.room.resumeThreshold(u, s.reserve),
-		"cause", d.shortage().Error(), "remedy", remedyFor(d.shortage()),
+		"cause", d.shortage().Error(), "remedy", diskShortageAdvice(d.shortage()),
 	}
 	if name != "" {
 		attrs = append(attrs, slog.Group("largest_topic", "name", name, "local_bytes", bytes))
@@ -208,18 +208,18 @@ func (s *Space) largestTopic(d *dir) (string, int64) {
 	return name, most
 }
 
-// freeSpace frees space in a full directory, cheapest loss first. It removes files
+// reclaimSpace frees space in a full directory, cheapest loss first. It removes files
 // that await their delay, then expired segments, then as many uploaded segments
 // as needed, oldest first. If that is not enough, it removes the uploaded parts of
 // the remaining segments. tiering/backup has the other records uploaded meanwhile.
-func (s *Space) freeSpace(ctx context.Context, d *dir) {
+func (s *Space) reclaimSpace(ctx context.Context, d *dir) {
 	s.removeDeletedFoldersNow(d)
 	here := s.hosted.openReplicasIn(d)
 	for _, r := range here {
 		if ctx.Err() != nil {
 			return
 		}
-		if _, err := s.retention.retain(ctx, r, false); err != nil {
+		if _, err := s.retention.applyToReplica(ctx, r, false); err != nil {
 			s.logger.Debug("retention under disk pressure failed", "partition", r.Key.String(), "err", err)
 		}
 		_ = r.p.PurgeDeletedFiles()
@@ -237,7 +237,7 @@ func (s *Space) freeSpace(ctx context.Context, d *dir) {
 		if ctx.Err() != nil || !d.room.full.Load() || s.hasEnoughSpace(d) {
 			return
 		}
-		if err := s.retention.trimInside(ctx, r, r.p.HighWatermark(), math.MaxInt64, cleaner.ReasonDiskPressure); err != nil {
+		if err := s.retention.trimWithinFirstSegment(ctx, r, r.p.HighWatermark(), math.MaxInt64, cleaner.ReasonDiskPressure); err != nil {
 			s.logger.Debug("the uploaded part of a segment cannot leave a full directory", "partition", r.Key.String(), "err", err)
 		}
 		_ = r.p.PurgeDeletedFiles()

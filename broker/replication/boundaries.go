@@ -12,8 +12,8 @@ import (
 // boundaryBytes is the encoded size of a segment boundary: the base offset, and two ages in milliseconds.
 const boundaryBytes = 24
 
-// appendBoundaries appends the tagged field that describes the leader's segments.
-func appendBoundaries(b []byte, boundaries []partition.Boundary) []byte {
+// appendSegmentBoundaries appends the tagged field that describes the leader's segments.
+func appendSegmentBoundaries(b []byte, boundaries []partition.Boundary) []byte {
 	b = kbin.AppendUvarint(kbin.AppendUvarint(b, tagBoundaries), uint32(len(boundaries)*boundaryBytes))
 	for _, at := range boundaries {
 		b = kbin.AppendInt64(b, int64(at.Base))
@@ -23,7 +23,7 @@ func appendBoundaries(b []byte, boundaries []partition.Boundary) []byte {
 	return b
 }
 
-func readBoundaries(value []byte) (boundaries []partition.Boundary) {
+func readSegmentBoundaries(value []byte) (boundaries []partition.Boundary) {
 	for in := (kbin.Reader{Src: value}); len(in.Src) >= boundaryBytes; {
 		boundaries = append(boundaries, partition.Boundary{
 			Base: cluster.Offset(in.Int64()), Age: time.Duration(in.Int64()) * time.Millisecond, Idle: time.Duration(in.Int64()) * time.Millisecond,

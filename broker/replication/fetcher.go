@@ -97,7 +97,7 @@ func (f *fetcher) run() {
 			f.m.cfg.Logger.Warn("cannot fetch from a leader; check that it runs and that this broker can reach its inter-broker listener",
 				"leader", f.source.Node, "address", f.source.Address, "error", err)
 		}
-		f.takeInbox()
+		f.drainFollowerInbox()
 		f.pause(f.retry.next(f.m.cfg.Backoff))
 	}
 }
@@ -120,11 +120,11 @@ func (f *fetcher) connect() error {
 		return err
 	}
 	f.req.SessionID, f.req.SessionEpoch = 0, 0
-	f.setLink(f.m.newLink(f.ctx, conn))
+	f.setConn(f.m.newFrameConn(f.ctx, conn))
 	return nil
 }
 
-func (f *fetcher) setLink(l *frameConn) {
+func (f *fetcher) setConn(l *frameConn) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.link = l
@@ -134,7 +134,7 @@ func (f *fetcher) setLink(l *frameConn) {
 func (f *fetcher) disconnect(cause error) error {
 	if f.link != nil {
 		cause = f.link.close(cause)
-		f.setLink(nil)
+		f.setConn(nil)
 	}
 	f.req.ForgottenTopics, f.due = nil, nil
 	for _, p := range f.parts {
@@ -164,7 +164,7 @@ func (f *fetcher) fetchOnce() error {
 		f.pause(backgroundJobWait)
 	}
 	f.leftBackgroundWork = false
-	f.takeInbox()
+	f.drainFollowerInbox()
 	if err := f.send(); err != nil {
 		return err
 	}
@@ -192,7 +192,7 @@ func (f *fetcher) fetchOnce() error {
 	return nil
 }
 
-func (f *fetcher) takeInbox() {
+func (f *fetcher) drainFollowerInbox() {
 	f.mu.Lock()
 	inbox := f.inbox
 	f.inbox = nil
@@ -230,7 +230,7 @@ func (f *fetcher) send() error {
 	for _, p := range f.due[:sent] {
 		if f.parts[p.tp] == p {
 			p.state = stateRequested
-			addPosition(&f.req, p.tp, p.positionToSend(), int32(p.maxBytes), p.takesReferences())
+			addFetchPosition(&f.req, p.tp, p.positionToSend(), int32(p.maxBytes), p.acceptsBundleReferences())
 		}
 	}
 	f.frame = f.formatter.AppendRequest(f.frame[:0], &f.req, f.req.SessionEpoch)

@@ -151,7 +151,7 @@ func (p *follower) returnToFetchLoop(err error) {
 			if err = p.replica.AwaitSynced(p.ctx); err == nil {
 				err = p.refreshPosition()
 			}
-		case p.passThrottle():
+		case p.throttleAllowsFetch():
 			p.fetcher.enqueue(p)
 			return
 		default:

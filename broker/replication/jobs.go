@@ -98,7 +98,7 @@ func (f *fetcher) runInline(j applyJob) bool {
 		f.leftBackgroundWork = true
 		f.m.wg.Go(func() { p.returnToFetchLoop(err) })
 	case j.answer.needsNewPosition() || p.position.Offset != j.answer.Offset || p.position.LogStartOffset != start:
-		if p.passThrottle() {
+		if p.throttleAllowsFetch() {
 			f.queueForFetch(p)
 		} else {
 			f.m.wg.Go(func() { p.returnToFetchLoop(nil) })

@@ -42,8 +42,8 @@ type frameConn struct {
 	used int          // bytes of buf that nextFrame has returned
 }
 
-// newLink takes over conn. It is closed when ctx ends or the peer is silent.
-func (m *Manager) newLink(ctx context.Context, conn net.Conn) *frameConn {
+// newFrameConn takes over conn. It is closed when ctx ends or the peer is silent.
+func (m *Manager) newFrameConn(ctx context.Context, conn net.Conn) *frameConn {
 	l := &frameConn{conn: conn, buf: wire.GetBuffer(4 << 10)}
 	l.ctx, l.end = context.WithCancelCause(ctx)
 	m.wg.Go(func() { l.closeWhenIdle(m.cfg.idleTimeout()) })

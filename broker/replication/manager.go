@@ -169,7 +169,7 @@ func (m *Manager) accept(conn net.Conn, from peer.Identity) {
 		_ = conn.Close()
 		return
 	}
-	s := &session{m: m, follower: from.Node, epoch: cluster.NoBrokerEpoch, link: m.newLink(m.ctx, conn), parts: map[cluster.TopicPartition]*sessionPartition{}}
+	s := &session{m: m, follower: from.Node, epoch: cluster.NoBrokerEpoch, link: m.newFrameConn(m.ctx, conn), parts: map[cluster.TopicPartition]*sessionPartition{}}
 	s.sender = wire.NewSender(conn, m.gate, &m.metrics.sent, &s.link.progress)
 	s.sender.AlwaysCork()
 	m.wg.Go(func() {

@@ -50,8 +50,8 @@ func codeOf(err error) int16 {
 	return kerr.KafkaStorageError.Code
 }
 
-// addPosition adds a partition to a request. It reuses the slices of earlier requests.
-func addPosition(req *kmsg.FetchRequest, tp cluster.TopicPartition, at partition.FetchPosition, maxBytes int32, takesReferences bool) {
+// addFetchPosition adds a partition to a request. It reuses the slices of earlier requests.
+func addFetchPosition(req *kmsg.FetchRequest, tp cluster.TopicPartition, at partition.FetchPosition, maxBytes int32, takesReferences bool) {
 	if n := len(req.Topics); n == 0 || req.Topics[n-1].TopicID != tp.Topic {
 		var spare []kmsg.FetchRequestTopicPartition
 		if n < cap(req.Topics) {
@@ -155,7 +155,7 @@ func encodePartition(out *wire.Out, p *sessionPartition) bool {
 		b = kbin.AppendInt32(append(b, 1, tagDiverging, 13), int32(r.Diverging.LeaderEpoch))
 		b = append(kbin.AppendInt64(b, int64(r.Diverging.EndOffset)), 0)
 	case len(r.References) > 0: // only for a follower that needs no TombstonesBelow
-		b = appendReferences(append(b, 1), r.References)
+		b = appendBundleReferences(append(b, 1), r.References)
 	case r.TombstonesBelow > 0:
 		b = kbin.AppendUvarint(append(b, 1), tagTombstonesBelow)
 		b = kbin.AppendInt64(append(b, 8), int64(r.TombstonesBelow))
@@ -164,7 +164,7 @@ func encodePartition(out *wire.Out, p *sessionPartition) bool {
 	}
 	if len(r.Boundaries) > 0 {
 		b[countAt]++
-		b = appendBoundaries(b, r.Boundaries)
+		b = appendSegmentBoundaries(b, r.Boundaries)
 	}
 	out.Buf = b
 	return true
@@ -205,10 +205,10 @@ func toPartitionResponse(p *kmsg.FetchResponseTopicPartition, asked partition.Fe
 		a.TombstonesBelow = cluster.Offset(binary.BigEndian.Uint64(value))
 	}
 	if value, ok := tagOf(&p.UnknownTags, tagReferences); ok {
-		a.referenced, a.references = true, readReferences(value)
+		a.referenced, a.references = true, readBundleReferences(value)
 	}
 	if value, ok := tagOf(&p.UnknownTags, tagBoundaries); ok {
-		a.Boundaries = readBoundaries(value)
+		a.Boundaries = readSegmentBoundaries(value)
 	}
 	return a
 }

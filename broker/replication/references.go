@@ -10,8 +10,8 @@ import (
 	"strandline/internal/varint"
 )
 
-// appendReferences appends the tagged field that replaces a partition's records.
-func appendReferences(b []byte, refs []partition.Reference) []byte {
+// appendBundleReferences appends the tagged field that replaces a partition's records.
+func appendBundleReferences(b []byte, refs []partition.Reference) []byte {
 	value := varint.Uint(nil, uint64(len(refs)))
 	for i := range refs {
 		value = refs[i].Ref.AppendTo(append(value, refs[i].Header[:]...))
@@ -19,8 +19,8 @@ func appendReferences(b []byte, refs []partition.Reference) []byte {
 	return append(kbin.AppendUvarint(kbin.AppendUvarint(b, tagReferences), uint32(len(value))), value...)
 }
 
-// readReferences returns nil for a malformed value.
-func readReferences(value []byte) []partition.Reference {
+// readBundleReferences returns nil for a malformed value.
+func readBundleReferences(value []byte) []partition.Reference {
 	const headerBytes = len(partition.Reference{}.Header)
 	in := varint.NewReader(value)
 	refs := make([]partition.Reference, in.Count(headerBytes))
@@ -48,8 +48,8 @@ func recordBytes(r *partition.ReadResult) int {
 	return bytes
 }
 
-// takesReferences reports whether the leader may answer the next fetch with object store references instead of records.
-func (p *follower) takesReferences() bool {
+// acceptsBundleReferences reports whether the leader may answer the next fetch with object store references instead of records.
+func (p *follower) acceptsBundleReferences() bool {
 	return p.position.Bucket && !p.wantsBytes && p.fetcher.m.cfg.Bundles.Readable()
 }
 

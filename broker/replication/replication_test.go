@@ -204,7 +204,7 @@ func TestALeaderTakesTheLargestRequestOfAFollower(t *testing.T) {
 	req := kmsg.NewPtrFetchRequest()
 	req.Version, req.ReplicaState.ID = fetchVersion, 2
 	for i := range int32(defaultPositionsMax) {
-		addPosition(req, cluster.TopicPartition{Partition: i}, partition.FetchPosition{}, 1, true)
+		addFetchPosition(req, cluster.TopicPartition{Partition: i}, partition.FetchPosition{}, 1, true)
 	}
 	_, err := decodeRequest(kmsg.NewRequestFormatter().AppendRequest(nil, req, 0)[sizeBytes:], new(kmsg.FetchRequest))
 	require.NoError(t, err)

@@ -87,7 +87,7 @@ func (s *session) run() error {
 	defer s.alarm.Stop()
 	defer func() {
 		for _, p := range s.parts {
-			s.attach(p, nil)
+			s.subscribeToReplica(p, nil)
 		}
 	}()
 	for {
@@ -175,15 +175,15 @@ func (s *session) setFetchPosition(topic cluster.TopicID, a *kmsg.FetchRequestTo
 func (s *session) forget(tp cluster.TopicPartition) {
 	if p := s.parts[tp]; p != nil {
 		p.asked = false
-		s.attach(p, nil)
+		s.subscribeToReplica(p, nil)
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		delete(s.parts, tp)
 	}
 }
 
-// attach subscribes to the changes of a replica, in place of the previous one.
-func (s *session) attach(p *sessionPartition, replica Partition) {
+// subscribeToReplica subscribes to the changes of a replica, in place of the previous one.
+func (s *session) subscribeToReplica(p *sessionPartition, replica Partition) {
 	if p.replica == replica {
 		return
 	}
@@ -207,7 +207,7 @@ func (s *session) attach(p *sessionPartition, replica Partition) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if s.queueLocked(p); s.waiting {
-			s.wakeByLocked(time.Now().Add(watermarkLinger))
+			s.scheduleWakeLocked(time.Now().Add(watermarkLinger))
 		}
 	}
 	replica.AddWaiter(p.appends)
@@ -238,9 +238,9 @@ func (s *session) wakeLocked() {
 	}
 }
 
-// wakeByLocked schedules a wake-up of the session's goroutine no later than at. It keeps an earlier timer: under load, a rare
+// scheduleWakeLocked schedules a wake-up of the session's goroutine no later than at. It keeps an earlier timer: under load, a rare
 // needless wake-up is cheaper than resetting the timer for every fetch.
-func (s *session) wakeByLocked(at time.Time) {
+func (s *session) scheduleWakeLocked(at time.Time) {
 	if now := time.Now(); at.Before(s.alarmAt) || !s.alarmAt.After(now) {
 		s.alarmAt = at
 		s.alarm.Reset(at.Sub(now))
@@ -250,7 +250,7 @@ func (s *session) wakeByLocked(at time.Time) {
 // readAndRespond reads the changed partitions. It then responds, or arranges to be woken.
 func (s *session) readAndRespond() error {
 	for {
-		urgent := s.readChanged()
+		urgent := s.readChangedPartitions()
 		now := time.Now()
 		if urgent || !now.Before(s.answerBy) {
 			return s.respond()
@@ -269,12 +269,12 @@ func (s *session) wait() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.waiting = len(s.changed) == 0; s.waiting {
-		s.wakeByLocked(s.answerBy)
+		s.scheduleWakeLocked(s.answerBy)
 	}
 	return s.waiting
 }
 
-func (s *session) takeChanged() {
+func (s *session) takeChangedPartitions() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.sweepDue.Swap(false) {
@@ -289,9 +289,9 @@ func (s *session) takeChanged() {
 	}
 }
 
-// readChanged reads the partitions that have changed, and reports whether the response must be sent immediately.
-func (s *session) readChanged() (urgent bool) {
-	s.takeChanged()
+// readChangedPartitions reads the partitions that have changed, and reports whether the response must be sent immediately.
+func (s *session) readChangedPartitions() (urgent bool) {
+	s.takeChangedPartitions()
 	room := min(max(int(s.req.MaxBytes), 1), responseBytesMax)
 	unserved := s.reading[:0]
 	for _, p := range s.reading {
@@ -319,7 +319,7 @@ func (s *session) readChanged() (urgent bool) {
 		}
 	}
 	if len(unserved) > 0 {
-		s.serveFirst(unserved)
+		s.moveToQueueFront(unserved)
 	}
 	return urgent
 }
@@ -328,8 +328,8 @@ func (m leaderOffsets) after(told leaderOffsets) bool {
 	return m.highWatermark > told.highWatermark || m.logStart > told.logStart
 }
 
-// serveFirst moves partitions that did not fit into the response to the front of the read queue (R3).
-func (s *session) serveFirst(parts []*sessionPartition) {
+// moveToQueueFront moves partitions that did not fit into the response to the front of the read queue (R3).
+func (s *session) moveToQueueFront(parts []*sessionPartition) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	others := slices.Clone(s.changed)
@@ -346,7 +346,7 @@ func (s *session) serveFirst(parts []*sessionPartition) {
 // false if the follower knows of a leader change that this broker has not applied yet. RoleChanged then repeats the read, so
 // the follower need not retry.
 func (s *session) read(p *sessionPartition, room int) bool {
-	if s.attach(p, s.m.replica(p.tp)); p.replica == nil {
+	if s.subscribeToReplica(p, s.m.replica(p.tp)); p.replica == nil {
 		return false
 	}
 	req := p.read

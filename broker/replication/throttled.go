@@ -44,8 +44,8 @@ func (s *session) rereadAfter(p *sessionPartition, wait replicaquota.Wait) {
 	})
 }
 
-// passThrottle reports whether the follower's position may be sent now (R5), and sets maxBytes.
-func (p *follower) passThrottle() bool {
+// throttleAllowsFetch reports whether the follower's position may be sent now (R5), and sets maxBytes.
+func (p *follower) throttleAllowsFetch() bool {
 	p.maxBytes = int(p.fetcher.m.cfg.PartitionBytes)
 	if p.leaderMark != cluster.NoOffset && p.position.Offset >= p.leaderMark {
 		p.copy.Release()

@@ -119,7 +119,7 @@ func (c *conn) serve() {
 	if err == nil {
 		err = c.readLoop()
 	}
-	if err == nil || isDeadline(err) {
+	if err == nil || isDeadlineError(err) {
 		// The client closed its side or the server is stopping. Requests in flight are still
 		// answered. A long poll is dropped if the client has probably gone.
 		if c.flush() == nil && (c.isDraining() || !c.queue.hasFetch()) {
@@ -184,7 +184,7 @@ func (c *conn) handle(frame []byte) error {
 			return err
 		}
 	}
-	if err := c.awaitStart(q); err != nil {
+	if err := c.awaitRequestMayStart(q); err != nil {
 		return err
 	}
 	if err := c.awaitQuotas(q); err != nil {
@@ -232,8 +232,8 @@ func (c *conn) callHandler(q *wire.Request, out *wire.Out) (api.DeferredResponse
 	return c.server.cfg.Handler.Serve(c.quotaCtx, &c.info, q, out)
 }
 
-// awaitStart waits until the request may start (S2, S4).
-func (c *conn) awaitStart(q *wire.Request) error {
+// awaitRequestMayStart waits until the request may start (S2, S4).
+func (c *conn) awaitRequestMayStart(q *wire.Request) error {
 	var wait func(*responseQueue) (limit string, may bool)
 	switch q.Key {
 	case wire.KeyProduce:
@@ -367,7 +367,7 @@ func (c *conn) reportClose(err error) {
 		reason, level = "unsupported", loud
 	case errors.Is(err, quota.ErrInDebt), errors.Is(err, errConnectionRate):
 		reason, level = reasonQuota, loud
-	case isNetwork(err):
+	case isNetworkError(err):
 		reason = "network"
 	default:
 		reason, level = "error", loud
@@ -392,9 +392,9 @@ func (c *conn) reportClose(err error) {
 	c.server.cfg.Logger.Log(context.Background(), level, "connection closed", attrs...)
 }
 
-func isDeadline(err error) bool { return errors.Is(err, os.ErrDeadlineExceeded) }
+func isDeadlineError(err error) bool { return errors.Is(err, os.ErrDeadlineExceeded) }
 
-func isNetwork(err error) bool {
+func isNetworkError(err error) bool {
 	var ne net.Error
 	return errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.ErrClosedPipe) || errors.Is(err, net.ErrClosed) ||
 		errors.Is(err, context.Canceled) || errors.As(err, &ne)

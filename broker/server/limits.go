@@ -18,19 +18,19 @@ func (s *Server) SetLimits(limits config.Connections) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.limits = limits
-	s.totalRate = withRate(s.totalRate, limits.Total.PerSecond)
+	s.totalRate = limiterForRate(s.totalRate, limits.Total.PerSecond)
 	rates := map[string]*rate.Limiter{}
 	for name, limit := range limits.Listeners {
-		rates[name] = withRate(s.rates[name], limit.PerSecond)
+		rates[name] = limiterForRate(s.rates[name], limit.PerSecond)
 	}
 	s.rates = rates
 	s.closeExcessLocked()
 	s.room.Broadcast()
 }
 
-// withRate returns a limiter for the rate, or nil if the rate is unlimited. It
+// limiterForRate returns a limiter for the rate, or nil if the rate is unlimited. It
 // keeps the current limiter if the rate has not changed.
-func withRate(current *rate.Limiter, perSecond int) *rate.Limiter {
+func limiterForRate(current *rate.Limiter, perSecond int) *rate.Limiter {
 	perSecond = max(perSecond, 1) // Kafka delays a connection by one second at most
 	switch {
 	case perSecond >= config.NoConnectionLimit:
@@ -72,7 +72,7 @@ func (s *Server) open(listener string, nc net.Conn) bool {
 	}
 	for !s.closed && !s.hasRoomLocked(listener) {
 		s.freeDescriptorLocked()
-		s.awaitRoomLocked(listener)
+		s.awaitConnectionSlotLocked(listener)
 	}
 	if s.closed {
 		return false

@@ -121,7 +121,7 @@ func (c *conn) interceptLogin(q *wire.Request, now time.Time) (taken bool, err e
 
 func (c *conn) saslHandshake(q *wire.Request) error {
 	req, resp := kmsg.NewPtrSASLHandshakeRequest(), kmsg.NewPtrSASLHandshakeResponse()
-	if err := c.decodeInOrder(q, req); err != nil {
+	if err := c.decodeAfterEarlierResponses(q, req); err != nil {
 		return err
 	}
 	var err error
@@ -130,26 +130,26 @@ func (c *conn) saslHandshake(q *wire.Request) error {
 	} else {
 		err = c.login.Handshake(c.ctx, req.Mechanism)
 	}
-	resp.ErrorCode, resp.SupportedMechanisms = loginCode(err), c.login.Settings().Enabled
+	resp.ErrorCode, resp.SupportedMechanisms = saslErrorCode(err), c.login.Settings().Enabled
 	return c.answerLogin(q, resp, err)
 }
 
 func (c *conn) saslAuthenticate(q *wire.Request) error {
 	req, resp := kmsg.NewPtrSASLAuthenticateRequest(), kmsg.NewPtrSASLAuthenticateResponse()
-	if err := c.decodeInOrder(q, req); err != nil {
+	if err := c.decodeAfterEarlierResponses(q, req); err != nil {
 		return err
 	}
 	reply, lifetime, err := c.login.HandleToken(c.ctx, req.SASLAuthBytes)
-	resp.ErrorCode, resp.SASLAuthBytes, resp.SessionLifetimeMillis = loginCode(err), reply, lifetime.Milliseconds()
+	resp.ErrorCode, resp.SASLAuthBytes, resp.SessionLifetimeMillis = saslErrorCode(err), reply, lifetime.Milliseconds()
 	if err != nil {
 		resp.ErrorMessage = new(err.Error())
 	}
 	return c.answerLogin(q, resp, err)
 }
 
-// decodeInOrder waits for the answers to earlier requests, and decodes the body.
-func (c *conn) decodeInOrder(q *wire.Request, req kmsg.Request) error {
-	if err := c.awaitStart(q); err != nil {
+// decodeAfterEarlierResponses waits for the answers to earlier requests, and decodes the body.
+func (c *conn) decodeAfterEarlierResponses(q *wire.Request, req kmsg.Request) error {
+	if err := c.awaitRequestMayStart(q); err != nil {
 		return err
 	}
 	served, _ := api.Lookup(q.Key)
@@ -182,7 +182,7 @@ func (c *conn) refuseLogin(cause error) error {
 	return cause
 }
 
-func loginCode(err error) int16 {
+func saslErrorCode(err error) int16 {
 	switch {
 	case err == nil:
 		return 0

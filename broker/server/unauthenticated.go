@@ -57,9 +57,9 @@ func (s *Server) markAuthenticated(c *conn) {
 	s.room.Broadcast()
 }
 
-// awaitRoomLocked waits once for a connection slot on a listener to free up. Unauthenticated
+// awaitConnectionSlotLocked waits once for a connection slot on a listener to free up. Unauthenticated
 // connections cannot keep the slots: one is closed as soon as its loginGrace is over.
-func (s *Server) awaitRoomLocked(listener string) {
+func (s *Server) awaitConnectionSlotLocked(listener string) {
 	if victim, since := s.pickToCloseLocked(listener); victim != nil {
 		if left := loginGrace - time.Since(since); left > 0 {
 			defer time.AfterFunc(left, func() {

@@ -16,12 +16,12 @@ const awaitLeadersTimeout = time.Second
 
 const awaitLeadersMethod = "topics.settle"
 
-type settleRequest struct {
+type awaitLeadersRequest struct {
 	Topics []string `json:"topics"`
 }
 
-// grownTopics returns the topics to which a request has added partitions.
-func grownTopics(req request.Request, result request.Result) (names []string) {
+// topicsWithNewPartitions returns the topics to which a request has added partitions.
+func topicsWithNewPartitions(req request.Request, result request.Result) (names []string) {
 	switch req := req.(type) {
 	case request.CreateTopics:
 		created, _ := result.(request.CreateTopicsResult)
@@ -53,7 +53,7 @@ func (s *Submitter) awaitAllLeaders(ctx context.Context, topics []string) {
 		if b.Active() && b.ID != s.cfg.Self {
 			// The creation is committed, so a failed call only costs a client a retry.
 			asking.Go(func() {
-				_, _ = peer.CallBroker[struct{}](ctx, s.cfg.Mesh, b.ID, awaitLeadersMethod, settleRequest{topics})
+				_, _ = peer.CallBroker[struct{}](ctx, s.cfg.Mesh, b.ID, awaitLeadersMethod, awaitLeadersRequest{topics})
 			})
 		}
 	}
@@ -62,7 +62,7 @@ func (s *Submitter) awaitAllLeaders(ctx context.Context, topics []string) {
 }
 
 // handleAwaitLeaders answers the call that awaitAllLeaders makes on another broker.
-func (s *Submitter) handleAwaitLeaders(ctx context.Context, _ peer.Identity, req settleRequest) (struct{}, error) {
+func (s *Submitter) handleAwaitLeaders(ctx context.Context, _ peer.Identity, req awaitLeadersRequest) (struct{}, error) {
 	ctx, cancel := context.WithTimeout(ctx, awaitLeadersTimeout)
 	defer cancel()
 	err := s.cfg.Metadata.CatchUp(ctx)

@@ -87,7 +87,7 @@ func (s *Submitter) Submit(ctx context.Context, req request.Request) (request.Re
 		created, _ := result.(request.CreateTopicsResult)
 		s.awaitBrokers(ctx, create, created.Topics)
 	}
-	s.awaitAllLeaders(ctx, grownTopics(req, result))
+	s.awaitAllLeaders(ctx, topicsWithNewPartitions(req, result))
 	return result, nil
 }
 

@@ -81,7 +81,7 @@ func ParseValue(value []byte) (Metadata, error) {
 			m.Partitions = append(m.Partitions, Partition{t.Topic, p})
 		}
 	}
-	m.Partitions = sorted(m.Partitions)
+	m.Partitions = sortedPartitions(m.Partitions)
 	v.UnknownTags.Each(func(tag uint32, field []byte) {
 		if tag == lastEpochTag && len(field) == 2 {
 			m.LastEpoch = cluster.ProducerEpoch(binary.BigEndian.Uint16(field))

@@ -106,11 +106,11 @@ func (m Metadata) Add(env Env, p Producer, version int16, partitions []Partition
 	} else if !slices.ContainsFunc(partitions, func(p Partition) bool { return !m.Has(p) }) {
 		return m.unchangedResult(nil)
 	}
-	m.Partitions, m.Version = sorted(slices.Concat(m.Partitions, partitions)), version
+	m.Partitions, m.Version = sortedPartitions(slices.Concat(m.Partitions, partitions)), version
 	return m.changedResult(env)
 }
 
-func sorted(partitions []Partition) []Partition {
+func sortedPartitions(partitions []Partition) []Partition {
 	slices.SortFunc(partitions, comparePartitions)
 	return slices.Compact(partitions)
 }
@@ -157,7 +157,7 @@ func (m Metadata) endWithNewEpoch(env Env, p Producer, commit bool) Result {
 	case m.State.Completing():
 		return m.unchangedResult(ErrConcurrent)
 	case m.State != Empty && m.State != Ongoing && m.isPreviousEpoch(p):
-		return m.retryEnd(env, commit)
+		return m.handleRepeatedEnd(env, commit)
 	case err != nil:
 		return m.unchangedResult(err)
 	case commit && m.State != Ongoing:
@@ -175,9 +175,9 @@ func (m Metadata) endWithNewEpoch(env Env, p Producer, commit bool) Result {
 	return m.withDecision(Version2, commit).changedResult(env)
 }
 
-// retryEnd handles End for a transaction that has already ended, by an earlier
+// handleRepeatedEnd handles End for a transaction that has already ended, by an earlier
 // request or by a timeout.
-func (m Metadata) retryEnd(env Env, commit bool) Result {
+func (m Metadata) handleRepeatedEnd(env Env, commit bool) Result {
 	switch {
 	case commit && m.State == CompleteAbort:
 		// The coordinator has aborted the transaction. Clients recover from being fenced, but

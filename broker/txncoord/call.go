@@ -67,7 +67,7 @@ func (c *Coordinator) runTransition(ctx context.Context, id string, apply transi
 func (c *Coordinator) submit(ctx context.Context, call *call) txn.Result {
 	tp, err := c.partitionOf(call.id)
 	if err == nil {
-		err = c.whenLoaded(ctx, tp, func() error {
+		err = c.retryWhileLoading(ctx, tp, func() error {
 			return c.runtime.Do(tp.Partition, func(now time.Time, m coordruntime.Machine, tx *coordruntime.Tx) {
 				defer quota.FromContext(ctx).MeasureWork().End()
 				m.(*shard).run(now, tx, call)
@@ -116,9 +116,9 @@ func (c *Coordinator) partitionOf(id string) (cluster.TopicPartition, error) {
 	return cluster.TopicPartition{Topic: t.ID, Partition: cluster.CoordinatorPartition(id, int32(len(t.Partitions)))}, nil
 }
 
-// whenLoaded retries try while this broker leads the partition but has not loaded it yet. Loading takes milliseconds, so
+// retryWhileLoading retries try while this broker leads the partition but has not loaded it yet. Loading takes milliseconds, so
 // waiting here is much faster than a client's retry back-off.
-func (c *Coordinator) whenLoaded(ctx context.Context, tp cluster.TopicPartition, try func() error) error {
+func (c *Coordinator) retryWhileLoading(ctx context.Context, tp cluster.TopicPartition, try func() error) error {
 	for pause := time.Millisecond; c.cfg.Leads(tp); pause *= 2 {
 		err := try()
 		if pause > loadWait || !errors.Is(err, coordruntime.ErrLoading) && !errors.Is(err, coordruntime.ErrNotCoordinator) {

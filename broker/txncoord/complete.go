@@ -13,9 +13,9 @@ import (
 // retryPauseMax is the longest pause between two attempts to complete a transaction.
 const retryPauseMax = 2 * time.Second
 
-// complete writes the markers of a decided transaction, and then its Complete*
+// completeTransaction writes the markers of a decided transaction, and then its Complete*
 // record. It runs on its own goroutine, and gives up only when the shard unloads.
-func (s *shard) complete(id string, m txn.Metadata) {
+func (s *shard) completeTransaction(id string, m txn.Metadata) {
 	cfg := &s.c.cfg
 	marker := txnroute.Marker{
 		TransactionalID: id, ProducerID: m.Producer.ID, ProducerEpoch: m.Producer.Epoch,
@@ -26,7 +26,7 @@ func (s *shard) complete(id string, m txn.Metadata) {
 		return
 	}
 	cfg.Hook(StepMarkersWritten)
-	if !s.retry(id, func() error { return s.storeComplete(id) }) {
+	if !s.retry(id, func() error { return s.appendCompleteRecord(id) }) {
 		return
 	}
 	if marker.Commit {
@@ -55,9 +55,9 @@ func (s *shard) retry(id string, try func() error) bool {
 	}
 }
 
-// storeComplete appends CompleteCommit or CompleteAbort and waits for the commit. Requests parked on the transaction run
+// appendCompleteRecord appends CompleteCommit or CompleteAbort and waits for the commit. Requests parked on the transaction run
 // immediately after the append, so the next transaction's record shares the same batch and fsync.
-func (s *shard) storeComplete(id string) error {
+func (s *shard) appendCompleteRecord(id string) error {
 	c := newCall(id, txn.Metadata.Complete)
 	err := s.c.runtime.Do(s.partition, func(now time.Time, m coordruntime.Machine, tx *coordruntime.Tx) {
 		if m != s { // the new shard writes its own markers
@@ -65,7 +65,7 @@ func (s *shard) storeComplete(id string) error {
 			return
 		}
 		s.run(now, tx, c)
-		for _, waiting := range s.unpark(id) {
+		for _, waiting := range s.takeParkedCalls(id) {
 			tx.QueueEvent(func(now time.Time, _ coordruntime.Machine, tx *coordruntime.Tx) { s.run(now, tx, waiting) })
 		}
 	})

@@ -69,7 +69,7 @@ func (c *Coordinator) Describe(ctx context.Context, id string) (m txn.Metadata, 
 		return m, err
 	}
 	err = c.readView(ctx, tp, func(r coordruntime.Reader) (err error) {
-		m, err = read(r, txn.Key(id))
+		m, err = readTxnMetadata(r, txn.Key(id))
 		return err
 	})
 	if err == nil && !m.Known() {
@@ -92,7 +92,7 @@ func (c *Coordinator) List(ctx context.Context, filter txn.Filter) ([]txn.Listin
 			continue
 		}
 		err := c.readView(ctx, cluster.TopicPartition{Topic: topic.ID, Partition: int32(i)}, func(r coordruntime.Reader) error {
-			return scan(r, nil, func(id string, m txn.Metadata) bool {
+			return scanTxnMetadata(r, nil, func(id string, m txn.Metadata) bool {
 				if filter.Matches(id, m, now) {
 					list = append(list, txn.Listing{ID: id, ProducerID: m.Producer.ID, State: m.State})
 				}
@@ -108,11 +108,11 @@ func (c *Coordinator) List(ctx context.Context, filter txn.Filter) ([]txn.Listin
 
 // readView calls fn with the committed records of a led partition.
 func (c *Coordinator) readView(ctx context.Context, tp cluster.TopicPartition, fn func(coordruntime.Reader) error) error {
-	return c.whenLoaded(ctx, tp, func() error { return c.runtime.Read(tp.Partition, fn) })
+	return c.retryWhileLoading(ctx, tp, func() error { return c.runtime.Read(tp.Partition, fn) })
 }
 
-// read returns the transactional id's metadata stored under a record key.
-func read(r coordruntime.Reader, key []byte) (txn.Metadata, error) {
+// readTxnMetadata returns the transactional id's metadata stored under a record key.
+func readTxnMetadata(r coordruntime.Reader, key []byte) (txn.Metadata, error) {
 	e, ok, err := r.Get(key)
 	if err != nil || !ok {
 		return txn.UnknownMetadata(), err
@@ -120,9 +120,9 @@ func read(r coordruntime.Reader, key []byte) (txn.Metadata, error) {
 	return txn.ParseValue(e.Value)
 }
 
-// scan visits the ids from a key on, until visit returns false. It skips records
+// scanTxnMetadata visits the ids from a key on, until visit returns false. It skips records
 // that this build cannot read; a request for such an id reports the error.
-func scan(r coordruntime.Reader, from []byte, visit func(id string, m txn.Metadata) bool) error {
+func scanTxnMetadata(r coordruntime.Reader, from []byte, visit func(id string, m txn.Metadata) bool) error {
 	for e, err := range r.ScanFrom(nil, from) {
 		if err != nil {
 			return err

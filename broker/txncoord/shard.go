@@ -47,7 +47,7 @@ func (s *shard) Load(now time.Time, r coordruntime.Reader) error {
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	wall := s.c.cfg.Now()
 	s.sweepAt = now.Add(s.c.cfg.Transactions.ExpiryCheckEvery)
-	err := scan(r, nil, func(id string, m txn.Metadata) bool {
+	err := scanTxnMetadata(r, nil, func(id string, m txn.Metadata) bool {
 		switch {
 		case m.State.IsOpen():
 			s.trackTransaction(now.Add(-m.Age(wall)), id, m)
@@ -70,7 +70,7 @@ func (s *shard) Unload(err error) {
 		s.failParked(id, toTxnError(err))
 	}
 	for _, o := range s.open {
-		s.countOpen(o.state, -1)
+		s.adjustOpenTxnCount(o.state, -1)
 	}
 }
 
@@ -80,7 +80,7 @@ func (s *shard) run(now time.Time, tx *coordruntime.Tx, c *call) txn.Result {
 		return txn.Result{}
 	}
 	key := txn.Key(c.id)
-	m, err := read(tx.Reader(), key)
+	m, err := readTxnMetadata(tx.Reader(), key)
 	if err != nil {
 		c.done <- txn.Result{Err: toTxnError(err)}
 		return txn.Result{}
@@ -93,7 +93,7 @@ func (s *shard) run(now time.Time, tx *coordruntime.Tx, c *call) txn.Result {
 			tx.Reserve(txn.RecordGrowthBytesMax) // the larger Prepare* record must fit too, or the transaction could never end
 		}
 	}
-	waits := errors.Is(step.Err, txn.ErrConcurrent) && s.park(c)
+	waits := errors.Is(step.Err, txn.ErrConcurrent) && s.parkUntilTxnCompletes(c)
 	tx.AfterCommit(func(err error) {
 		if err != nil {
 			step = txn.Result{Err: toTxnError(err)}
@@ -113,7 +113,7 @@ func (s *shard) run(now time.Time, tx *coordruntime.Tx, c *call) txn.Result {
 func (s *shard) trackTransaction(began time.Time, id string, m txn.Metadata) {
 	o, wasOpen := s.open[id]
 	if wasOpen {
-		s.countOpen(o.state, -1)
+		s.adjustOpenTxnCount(o.state, -1)
 	} else {
 		o = openTxn{deadline: began.Add(time.Duration(m.TimeoutMs) * time.Millisecond)}
 	}
@@ -123,24 +123,24 @@ func (s *shard) trackTransaction(began time.Time, id string, m txn.Metadata) {
 	}
 	o.state = m.State
 	s.open[id] = o
-	s.countOpen(o.state, 1)
+	s.adjustOpenTxnCount(o.state, 1)
 	if m.State.Completing() {
-		s.c.completers.Go(func() { s.complete(id, m) }) // markers are sent only once the decision is committed (X2)
+		s.c.completers.Go(func() { s.completeTransaction(id, m) }) // markers are sent only once the decision is committed (X2)
 	} else if s.checkAt.IsZero() {
 		s.checkAt = began.Add(s.c.cfg.Transactions.TimeoutCheckEvery)
 	}
 }
 
-func (s *shard) countOpen(state txn.State, n int) {
+func (s *shard) adjustOpenTxnCount(state txn.State, n int) {
 	s.c.open[state].Add(int64(n))
 	if state.Completing() {
 		s.completing += n
 	}
 }
 
-// park keeps a call until its id's transaction is complete. It returns false if
+// parkUntilTxnCompletes keeps a call until its id's transaction is complete. It returns false if
 // the call cannot wait.
-func (s *shard) park(c *call) bool {
+func (s *shard) parkUntilTxnCompletes(c *call) bool {
 	calls := slices.DeleteFunc(s.parked[c.id], func(c *call) bool { return c.phase.Load() == abandoned })
 	ok := len(calls) < parkedCallsMax && c.phase.CompareAndSwap(running, parked)
 	if ok {
@@ -150,15 +150,15 @@ func (s *shard) park(c *call) bool {
 	return ok
 }
 
-// unpark removes and returns the calls that still wait for an id.
-func (s *shard) unpark(id string) []*call {
+// takeParkedCalls removes and returns the calls that still wait for an id.
+func (s *shard) takeParkedCalls(id string) []*call {
 	calls := s.parked[id]
 	delete(s.parked, id)
 	return slices.DeleteFunc(calls, func(c *call) bool { return !c.phase.CompareAndSwap(parked, running) })
 }
 
 func (s *shard) failParked(id string, err error) {
-	for _, c := range s.unpark(id) {
+	for _, c := range s.takeParkedCalls(id) {
 		c.done <- txn.Result{Err: err}
 	}
 }

@@ -11,11 +11,11 @@ import (
 const (
 	abortsPerTickMax = 64
 	abortPause       = 100 * time.Millisecond
-	// With completingMax transactions waiting for markers, further aborts wait for
+	// With completingTxnsMax transactions waiting for markers, further aborts wait for
 	// the next regular check.
-	completingMax = 256
-	sweepIDsMax   = 512
-	sweepBytesMax = 16 << 10
+	completingTxnsMax = 256
+	sweepIDsMax       = 512
+	sweepBytesMax     = 16 << 10
 )
 
 // Deadline implements coordruntime.Machine.
@@ -49,9 +49,9 @@ func (s *shard) checkTimeouts(now time.Time, tx *coordruntime.Tx) {
 		if now.Before(o.deadline) {
 			continue
 		}
-		tx.QueueEvent(func(now time.Time, _ coordruntime.Machine, tx *coordruntime.Tx) { s.timeOut(now, tx, id, o) })
+		tx.QueueEvent(func(now time.Time, _ coordruntime.Machine, tx *coordruntime.Tx) { s.abortTimedOutTxn(now, tx, id, o) })
 		if aborts++; aborts == abortsPerTickMax {
-			if s.completing < completingMax {
+			if s.completing < completingTxnsMax {
 				s.checkAt = now.Add(abortPause)
 			}
 			return
@@ -59,7 +59,7 @@ func (s *shard) checkTimeouts(now time.Time, tx *coordruntime.Tx) {
 	}
 }
 
-func (s *shard) timeOut(now time.Time, tx *coordruntime.Tx, id string, o openTxn) {
+func (s *shard) abortTimedOutTxn(now time.Time, tx *coordruntime.Tx, id string, o openTxn) {
 	if s.open[id] != o {
 		return // the transaction has ended since the check
 	}
@@ -84,7 +84,7 @@ func (s *shard) deleteExpiredIDs(now time.Time, tx *coordruntime.Tx) {
 	s.sweepFrom, s.sweepAt = nil, now.Add(s.c.cfg.Transactions.ExpiryCheckEvery)
 	var tombstones []coordruntime.Record
 	seen, bytes := 0, 0
-	err := scan(tx.Reader(), from, func(id string, m txn.Metadata) bool {
+	err := scanTxnMetadata(tx.Reader(), from, func(id string, m txn.Metadata) bool {
 		if seen++; seen > sweepIDsMax || bytes >= sweepBytesMax {
 			s.sweepFrom, s.sweepAt = txn.Key(id), now
 			return false

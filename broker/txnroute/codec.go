@@ -17,19 +17,19 @@ const (
 )
 
 var (
-	errFailed = errors.New("the broker could not carry out the call")
-	// errPending is an interim result: another reply to the call follows.
-	errPending      = errors.New("the marker is not committed yet")
-	errBusy         = errors.New("the broker is busy with earlier calls")
-	errUnreachable  = errors.New("the broker cannot be reached")
-	errNoLeader     = errors.New("the partition has no leader")
-	errUnknownTopic = errors.New("the topic is missing, and no controller confirms that it was deleted")
+	errCallFailed = errors.New("the broker could not carry out the call")
+	// errMarkerPending is an interim result: another reply to the call follows.
+	errMarkerPending = errors.New("the marker is not committed yet")
+	errBusy          = errors.New("the broker is busy with earlier calls")
+	errUnreachable   = errors.New("the broker cannot be reached")
+	errNoLeader      = errors.New("the partition has no leader")
+	errUnknownTopic  = errors.New("the topic is missing, and no controller confirms that it was deleted")
 )
 
 // replyErrors lists the results for one partition. The index is the code in a reply, so
-// new ones go at the end. Any other error or code counts as errFailed.
+// new ones go at the end. Any other error or code counts as errCallFailed.
 var replyErrors = []error{
-	nil, errFailed, errPending, errBusy,
+	nil, errCallFailed, errMarkerPending, errBusy,
 	partition.ErrNotLeader, partition.ErrFencedLeaderEpoch, partition.ErrUnknownLeaderEpoch,
 	partition.ErrNotEnoughReplicas, partition.ErrNotEnoughReplicasAfterAppend, partition.ErrStorage, partition.ErrDiskFull,
 	partition.ErrInvalidProducerEpoch, partition.ErrCoordinatorFenced,
@@ -66,7 +66,7 @@ func (r reply) appendTo(b []byte) []byte {
 }
 
 func readReply(in *varint.Reader) reply {
-	r := uniformReply(in.Count(1), errFailed)
+	r := uniformReply(in.Count(1), errCallFailed)
 	for i := range r {
 		if code := int(in.Byte()); code < len(replyErrors) {
 			r[i] = replyErrors[code]

@@ -33,7 +33,7 @@ func (r *Router) WriteMarkers(ctx context.Context, m Marker, partitions []txn.Pa
 	if planted.On(planted.MarkerToOnePartition) && len(partitions) > 1 {
 		partitions = partitions[:1]
 	}
-	d := newDelivery(r, m, partitions)
+	d := newMarkerDelivery(r, m, partitions)
 	slow := time.NewTimer(slowMarkerThreshold)
 	defer slow.Stop()
 	var retry <-chan time.Time
@@ -48,7 +48,7 @@ func (r *Router) WriteMarkers(ctx context.Context, m Marker, partitions []txn.Pa
 			return nil
 		case p.fenced:
 			return txn.ErrCoordinatorFenced
-		case p.unknown && due && d.catchUp(ctx):
+		case p.unknown && due && d.catchUpMetadata(ctx):
 			continue
 		case p.refused && retry == nil:
 			retry, refusals = time.After(backoff.Pause(refusals, backoffMin, backoffMax)), refusals+1
@@ -104,7 +104,7 @@ type brokerCall struct {
 	targets []*markerTarget // targets[i] belongs to to[i]
 }
 
-func newDelivery(r *Router, m Marker, partitions []txn.Partition) *markerDelivery {
+func newMarkerDelivery(r *Router, m Marker, partitions []txn.Partition) *markerDelivery {
 	d := &markerDelivery{r: r, marker: m, answered: make(chan struct{}, 1), targets: make([]markerTarget, len(partitions))}
 	for i, p := range partitions {
 		d.targets[i] = markerTarget{name: p, state: errUnknownTopic}
@@ -145,7 +145,7 @@ func (d *markerDelivery) groupByLeader(img *image.Image) map[cluster.BrokerID]*b
 			calls[leader] = p
 		}
 		p.to, p.targets = append(p.to, t.partitionEpoch), append(p.targets, t)
-		t.last, t.state = p, errPending
+		t.last, t.state = p, errMarkerPending
 	}
 	return calls
 }
@@ -181,7 +181,7 @@ func (d *markerDelivery) recordReply(p *brokerCall, outcome reply) {
 	for i, t := range p.targets {
 		err := outcome[i]
 		switch {
-		case t.last != p || errors.Is(err, errPending):
+		case t.last != p || errors.Is(err, errMarkerPending):
 			continue
 		case errors.Is(err, partition.ErrCoordinatorFenced):
 			d.fenced = true
@@ -219,8 +219,8 @@ func (d *markerDelivery) progress() deliveryProgress {
 	return p
 }
 
-// catchUp waits for the metadata image to catch up with the controller, so that a topic still missing is known to be deleted.
-func (d *markerDelivery) catchUp(ctx context.Context) bool {
+// catchUpMetadata waits for the metadata image to catch up with the controller, so that a topic still missing is known to be deleted.
+func (d *markerDelivery) catchUpMetadata(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
 	d.caughtUp = d.r.cfg.Watch.CatchUp(ctx) == nil

@@ -128,9 +128,9 @@ func (r *Router) call(ctx context.Context, to cluster.BrokerID, b frameBody, c r
 	err := r.streams.Call(ctx, to, b.appendTo, ordered.Callbacks{Fail: fail, Reply: func(in *varint.Reader) bool {
 		answer := readReply(in)
 		if len(answer) != c.partitions {
-			answer = uniformReply(c.partitions, errFailed)
+			answer = uniformReply(c.partitions, errCallFailed)
 		}
-		last := !answer.has(errPending)
+		last := !answer.has(errMarkerPending)
 		c.answer(answer)
 		return last
 	}})

@@ -26,7 +26,7 @@ func TestMarkersTakeOneCallPerBrokerAndOneRoundTrip(t *testing.T) {
 		require.NoError(t, r.WriteMarkers(t.Context(), m, partitions))
 		w.expect("7>t-0@1", "7>t-1@2", "7>t-2@3", "7>t-3@1", "7>t-4@2", "7>t-5@3")
 		require.Equal(t, []Marker{m, m, m, m, m, m}, w.markers)
-		require.Len(t, newDelivery(r.Router, m, partitions).groupByLeader(w.img.Load()), 3)
+		require.Len(t, newMarkerDelivery(r.Router, m, partitions).groupByLeader(w.img.Load()), 3)
 
 		w.net.SetLatency(time.Millisecond)
 		began := time.Now()
@@ -250,9 +250,9 @@ func TestBytes(t *testing.T) {
 	for want, b := range map[string]frameBody{
 		"010161020406010401" + id + "080a": markerCall{Marker{"a", 1, 2, 3, true, 2}, []partitionEpoch{{cluster.TopicPartition{Topic: cluster.TopicID{9}, Partition: 4}, 5}}},
 		"0201610204010601" + id + "017408": verifyCall{Verification{"a", 1, 2, true, named("t", 4)}, 3, []cluster.TopicID{{9}}},
-		"060001020c1115":                   reply{nil, io.EOF, errPending, partition.ErrCoordinatorFenced, txn.ErrAbortable, txn.ErrCoordinatorNotAvailable},
+		"060001020c1115":                   reply{nil, io.EOF, errMarkerPending, partition.ErrCoordinatorFenced, txn.ErrAbortable, txn.ErrCoordinatorNotAvailable},
 	} {
 		require.Equal(t, want, hex.EncodeToString(b.appendTo(nil)))
 	}
-	require.Equal(t, reply{errFailed}, readReply(varint.NewReader([]byte{1, 200})))
+	require.Equal(t, reply{errCallFailed}, readReply(varint.NewReader([]byte{1, 200})))
 }

@@ -46,13 +46,13 @@ func (r *Router) spawn(serve func()) bool {
 
 // serveMarkers starts to write markers on this broker. It does not block.
 func (r *Router) serveMarkers(ctx context.Context, c markerCall, answer func(reply)) {
-	if err := r.admitMarkers(ctx, c, answer); err != nil {
+	if err := r.startMarkerAppends(ctx, c, answer); err != nil {
 		answer(uniformReply(len(c.to), err))
 	}
 }
 
-// admitMarkers starts a call's appends, unless they would be out of order (R3) or its coordinator is fenced (R4).
-func (r *Router) admitMarkers(ctx context.Context, c markerCall, answer func(reply)) error {
+// startMarkerAppends starts a call's appends, unless they would be out of order (R3) or its coordinator is fenced (R4).
+func (r *Router) startMarkerAppends(ctx context.Context, c markerCall, answer func(reply)) error {
 	_, current := coordinatorOf(r.cfg.Watch.Image(), c.TransactionalID)
 	epoch := cluster.LeaderEpoch(c.CoordinatorEpoch)
 	r.mu.Lock()
@@ -80,13 +80,13 @@ func (r *Router) appendMarkers(ctx context.Context, c markerCall, answer func(re
 		acks[i], outcome[i] = r.cfg.Logs.AppendMarker(t.tp, t.epoch, c.Marker)
 		refused = refused || outcome[i] != nil
 		if acks[i] != nil {
-			outcome[i] = errPending
+			outcome[i] = errMarkerPending
 		}
 	}
 	r.mu.Lock()
 	delete(r.appending, c.ProducerID)
 	r.mu.Unlock()
-	if refused && outcome.has(errPending) {
+	if refused && outcome.has(errMarkerPending) {
 		answer(slices.Clone(outcome))
 	}
 	for i, ack := range acks {

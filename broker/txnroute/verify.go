@@ -48,7 +48,7 @@ func (r *Router) Verify(ctx context.Context, v Verification) []error {
 // isInconclusive reports whether an outcome says nothing about the transaction.
 func isInconclusive(err error) bool {
 	return slices.ContainsFunc([]error{
-		txn.ErrNotCoordinator, txn.ErrCoordinatorLoading, errUnreachable, errBusy, errFailed, errPending, context.Canceled, context.DeadlineExceeded,
+		txn.ErrNotCoordinator, txn.ErrCoordinatorLoading, errUnreachable, errBusy, errCallFailed, errMarkerPending, context.Canceled, context.DeadlineExceeded,
 	}, func(cause error) bool { return errors.Is(err, cause) })
 }
 
@@ -67,7 +67,7 @@ func (r *Router) verifyOnce(ctx context.Context, img *image.Image, v Verificatio
 				c.topics[i] = t.ID
 			}
 		}
-		outcome = r.verifyAt(ctx, broker, c)
+		outcome = r.verifyOnBroker(ctx, broker, c)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -77,8 +77,8 @@ func (r *Router) verifyOnce(ctx context.Context, img *image.Image, v Verificatio
 	return outcome
 }
 
-// verifyAt calls another broker, and waits while that broker is the coordinator.
-func (r *Router) verifyAt(ctx context.Context, broker cluster.BrokerID, c verifyCall) reply {
+// verifyOnBroker calls another broker, and waits while that broker is the coordinator.
+func (r *Router) verifyOnBroker(ctx context.Context, broker cluster.BrokerID, c verifyCall) reply {
 	replies := make(chan reply, 1)
 	r.call(ctx, broker, c, replyHandler{len(c.Partitions), func(outcome reply) {
 		select {

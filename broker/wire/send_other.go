@@ -6,7 +6,7 @@ import "strandline/internal/disk"
 
 const canSendfile = false
 
-func (s *Sender) step(uintptr) bool { return true }
+func (s *Sender) sendUntilBlocked(uintptr) bool { return true }
 
-// isResident has no kernel support here, so every read counts as a disk read.
-func isResident(disk.Region, int64, int64) bool { return false }
+// inPageCache has no kernel support here, so every read counts as a disk read.
+func inPageCache(disk.Region, int64, int64) bool { return false }

@@ -43,14 +43,14 @@ type Shape []field
 // versions; '[ ]' is an array of structs, '( )' an array of values, '{ }' a
 // nullable struct.
 func ParseShape(text string) Shape {
-	fields, rest := shapeFields(strings.Fields(text), "")
+	fields, rest := parseShapeFields(strings.Fields(text), "")
 	if len(rest) > 0 {
 		panic("wire: unbalanced shape " + text)
 	}
 	return fields
 }
 
-func shapeFields(words []string, until string) ([]field, []string) {
+func parseShapeFields(words []string, until string) ([]field, []string) {
 	var fields []field
 	for len(words) > 0 {
 		word, versions, _ := strings.Cut(words[0], "@")
@@ -62,10 +62,10 @@ func shapeFields(words []string, until string) ([]field, []string) {
 		switch word {
 		case "[", "(", "{":
 			f.kind = map[string]fieldKind{"[": structArrayField, "(": scalarArrayField, "{": nullableStructField}[word]
-			f.fields, words = shapeFields(words, map[string]string{"[": "]", "(": ")", "{": "}"}[word])
+			f.fields, words = parseShapeFields(words, map[string]string{"[": "]", "(": ")", "{": "}"}[word])
 			versions, words = words[0][1:], words[1:]
 		default:
-			f.kind, f.bytes, f.nullable = scalarShape(word)
+			f.kind, f.bytes, f.nullable = parseScalarType(word)
 		}
 		f.min, f.max = versionBounds(versions)
 		fields = append(fields, f)
@@ -73,7 +73,7 @@ func shapeFields(words []string, until string) ([]field, []string) {
 	return fields, nil
 }
 
-func scalarShape(word string) (kind fieldKind, bytes int, nullable bool) {
+func parseScalarType(word string) (kind fieldKind, bytes int, nullable bool) {
 	word, nullable = strings.CutSuffix(word, "?")
 	switch word {
 	case "i8":

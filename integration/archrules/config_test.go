@@ -22,7 +22,7 @@ import (
 var usedWhileParsing = map[string]string{
 	"authorizer.class.name":                     "one class name is valid, and it sets Authorizer",
 	"authorizer.report.only":                    "valid only beside authorizer.class.name",
-	"cordoned.log.dirs":                         "config.Layers.Cordons reads it",
+	"cordoned.log.dirs":                         "config.Layers.IsCordoned reads it",
 	"auto.rebalance.enable":                     "config.EffectiveAutoRebalance passes it to the controller",
 	"auto.rebalance.replace.after.ms":           "config.EffectiveAutoRebalance passes it to the controller",
 	"process.roles":                             "config.Broker.HasRole reads it",

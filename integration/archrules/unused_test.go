@@ -28,9 +28,9 @@ var libraryMethods = map[string]string{
 
 // libraryTypes exist to implement a library's interface, and the library calls their methods.
 var libraryTypes = map[string][]string{
-	"metadata/quorum": {"fsm", "fsmSnapshot", "logStore", "raftLogger", "transport"},                                 // Raft
-	"metadata/store":  {"adapter", "bulkFile", "dir", "file", "fileInfo", "grant", "logFile", "logger", "scheduler"}, // Pebble
-	"table/warehouse": {"reader", "ranges", "openFile", "buffer"},                                                    // Iceberg and Parquet
+	"metadata/quorum": {"fsm", "fsmSnapshot", "logStore", "raftLogger", "transport"},                                                       // Raft
+	"metadata/store":  {"fsAdapter", "bulkFile", "dir", "file", "fileInfo", "compactionGrant", "logFile", "logger", "compactionScheduler"}, // Pebble
+	"table/warehouse": {"reader", "ranges", "openFile", "buffer"},                                                                          // Iceberg and Parquet
 }
 
 // TestExportedMethodsAreUsed finds what deadcode cannot: templates call methods by

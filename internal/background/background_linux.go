@@ -56,26 +56,26 @@ func Yield() {
 }
 
 const (
-	// A yield that takes slowYield or longer means that the CPUs are saturated, and further yields would starve the background
-	// work. Yielding is then suspended for pauseFactor times that yield's duration, at most pauseMax.
-	slowYield   = 10 * time.Millisecond
-	pauseFactor = 20
-	pauseMax    = 10 * time.Second
+	// A yield that takes slowYieldThreshold or longer means that the CPUs are saturated, and further yields would starve the background
+	// work. Yielding is then suspended for yieldPauseFactor times that yield's duration, at most yieldPauseMax.
+	slowYieldThreshold = 10 * time.Millisecond
+	yieldPauseFactor   = 20
+	yieldPauseMax      = 10 * time.Second
 )
 
-var yields yielder
+var yields yieldThrottle
 
-// yielder bounds the share of time that is lost to slow yields.
-type yielder struct{ pausedUntil atomic.Int64 }
+// yieldThrottle bounds the share of time that is lost to slow yields.
+type yieldThrottle struct{ pausedUntil atomic.Int64 }
 
-func (y *yielder) yield(now func() time.Duration, giveWay func()) {
+func (y *yieldThrottle) yield(now func() time.Duration, giveWay func()) {
 	began := now()
 	if int64(began) < y.pausedUntil.Load() {
 		return
 	}
 	giveWay()
-	if lost := now() - began; lost >= slowYield {
-		y.pausedUntil.Store(int64(began + lost + min(pauseFactor*lost, pauseMax)))
+	if lost := now() - began; lost >= slowYieldThreshold {
+		y.pausedUntil.Store(int64(began + lost + min(yieldPauseFactor*lost, yieldPauseMax)))
 	}
 }
 

@@ -47,7 +47,7 @@ func TestOnlyItsOwnThreadIsNicer(t *testing.T) {
 func TestYieldsDoNotStarveTheWork(t *testing.T) {
 	const steps = 10_000
 	run := func(cost time.Duration) (clock time.Duration, given int) {
-		var y yielder
+		var y yieldThrottle
 		for range steps {
 			clock += time.Second / steps
 			y.yield(func() time.Duration { return clock }, func() { clock, given = clock+cost, given+1 })
@@ -56,7 +56,7 @@ func TestYieldsDoNotStarveTheWork(t *testing.T) {
 	}
 	_, given := run(time.Millisecond)
 	require.Equal(t, steps, given, "short requests always go first")
-	took, given := run(slowYield)
+	took, given := run(slowYieldThreshold)
 	require.Less(t, took, 1100*time.Millisecond)
 	require.Greater(t, given, 1, "yields resume after a pause")
 }

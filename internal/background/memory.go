@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	trimEvery = 10 * time.Second
+	memoryTrimInterval = 10 * time.Second
 	// surplusBytesMin is the least surplus memory that is worth a garbage collection.
 	surplusBytesMin = 64 << 20
 )
@@ -30,8 +30,8 @@ func readHeap() heapStats {
 	return heapStats{s[0].Value.Uint64(), s[1].Value.Uint64(), s[2].Value.Uint64() + s[3].Value.Uint64()}
 }
 
-// worthTrimming reports whether the heap holds much unused memory that the process will not need again soon.
-func worthTrimming(before, now heapStats) bool {
+// shouldReleaseMemory reports whether the heap holds much unused memory that the process will not need again soon.
+func shouldReleaseMemory(before, now heapStats) bool {
 	surplus := now.held - min(now.held, now.live)
 	return surplus > max(surplusBytesMin, now.live/8) && now.allocated-before.allocated < surplus/16
 }
@@ -39,7 +39,7 @@ func worthTrimming(before, now heapStats) bool {
 // TrimMemory returns surplus memory to the system whenever the process is quiet, until stop is
 // closed. Go alone keeps twice the live heap, which is large with many idle partitions.
 func TrimMemory(stop <-chan struct{}) {
-	tick := time.NewTicker(trimEvery)
+	tick := time.NewTicker(memoryTrimInterval)
 	defer tick.Stop()
 	for before := readHeap(); ; {
 		select {
@@ -48,7 +48,7 @@ func TrimMemory(stop <-chan struct{}) {
 		case <-tick.C:
 		}
 		now := readHeap()
-		if worthTrimming(before, now) {
+		if shouldReleaseMemory(before, now) {
 			debug.FreeOSMemory()
 		}
 		before = now

@@ -13,8 +13,8 @@ import (
 // Descriptors that an idle node holds besides those of logs and clients. We measured 25 files,
 // and up to 55 sockets with two peers.
 const (
-	coreAlone   = 32
-	corePerPeer = 24
+	idleNodeDescriptors    = 32
+	idleDescriptorsPerPeer = 24
 )
 
 const (
@@ -39,7 +39,7 @@ type Budget struct {
 // New returns the budget of a process that may open total descriptors. override is
 // broker.replicas.max, or 0.
 func New(total, override int) *Budget {
-	return &Budget{total: total, reserve: min(max(total/128, 32), 1024), lowestFree: lowestFree, override: override}
+	return &Budget{total: total, reserve: min(max(total/128, 32), 1024), lowestFree: lowestFreeDescriptor, override: override}
 }
 
 // Unlimited returns a budget that refuses nothing.
@@ -55,9 +55,9 @@ func (b *Budget) ReplicaLimit() int {
 	return cmp.Or(b.override, min(b.total, math.MaxInt32/replicasPerDescriptor)*replicasPerDescriptor)
 }
 
-// forLogsAndClients returns the descriptors for logs and clients.
-func (b *Budget) forLogsAndClients() int {
-	return b.total - b.reserve - min(coreAlone+corePerPeer*int(b.peers.Load()), b.total/4)
+// availableForLogsAndClients returns the descriptors for logs and clients.
+func (b *Budget) availableForLogsAndClients() int {
+	return b.total - b.reserve - min(idleNodeDescriptors+idleDescriptorsPerPeer*int(b.peers.Load()), b.total/4)
 }
 
 // guaranteedSockets returns how many sockets each kind of listener may hold even if only reserved descriptors are left.
@@ -91,13 +91,13 @@ func (b *Budget) ReadHandlesMax() int { return min(max(b.total/32, 1), 1024) }
 // responses in flight. An eighth of the remaining descriptors is kept free for new clients.
 func (b *Budget) WritersMax(lingering int) int {
 	reads := b.ReadHandlesMax() + max(lingering, disk.LingeringPerCached*b.ReadHandlesMax())
-	free := b.forLogsAndClients() - int(b.clients.Load()) - reads - transientFiles
+	free := b.availableForLogsAndClients() - int(b.clients.Load()) - reads - transientFiles
 	return max(free-free/8, b.guaranteedSockets())
 }
 
 // ClientsMax returns how many client connections leave room for the logs.
 func (b *Budget) ClientsMax() int {
-	return max(b.forLogsAndClients()-(1+disk.LingeringPerCached)*b.ReadHandlesMax()-2*b.guaranteedSockets(), b.reserve)
+	return max(b.availableForLogsAndClients()-(1+disk.LingeringPerCached)*b.ReadHandlesMax()-2*b.guaranteedSockets(), b.reserve)
 }
 
 // AdmitsClient reports whether one more client may connect. A few clients are admitted even when descriptors run out, so that

@@ -37,12 +37,12 @@ func TestSharesFitAtEveryFill(t *testing.T) {
 		lent := disk.LingeringPerCached * b.ReadHandlesMax()
 		for _, clients := range []int{0, 20, total / 10, b.ClientsMax()} {
 			b.SetClients(clients)
-			require.LessOrEqual(t, clients+b.ReadHandlesMax()+lent+b.WritersMax(lent), b.forLogsAndClients(), "%d clients of %d", clients, total)
+			require.LessOrEqual(t, clients+b.ReadHandlesMax()+lent+b.WritersMax(lent), b.availableForLogsAndClients(), "%d clients of %d", clients, total)
 			require.Equal(t, clients < b.ClientsMax(), b.AdmitsClient())
 		}
 		b.SetClients(0)
 		held := b.WritersMax(0) // a response holds every file that was being written
-		require.LessOrEqual(t, held+b.ReadHandlesMax()+b.WritersMax(held), b.forLogsAndClients())
+		require.LessOrEqual(t, held+b.ReadHandlesMax()+b.WritersMax(held), b.availableForLogsAndClients())
 		require.Positive(t, b.WritersMax(total))
 	}
 }
@@ -69,12 +69,12 @@ func TestReserveIsKeptFromLogsAndClients(t *testing.T) {
 }
 
 func TestLowestFreeIsTheNextDescriptor(t *testing.T) {
-	next := lowestFree()
+	next := lowestFreeDescriptor()
 	f, err := os.Open(os.DevNull)
 	require.NoError(t, err)
 	defer f.Close()
 	require.EqualValues(t, next, f.Fd())
-	require.Greater(t, lowestFree(), next)
+	require.Greater(t, lowestFreeDescriptor(), next)
 	require.Greater(t, ProcessLimit(), next)
 }
 

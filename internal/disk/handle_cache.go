@@ -102,13 +102,13 @@ func (c *HandleCache) insert(key HandleKey, h *Handle) (out []*Handle) {
 		out = append(out, c.removeLocked(c.mu.recent.Back()))
 	}
 	if c.mu.expiry == nil {
-		c.mu.expiry = time.AfterFunc(IdleAfter, c.expire)
+		c.mu.expiry = time.AfterFunc(IdleAfter, c.evictIdleFiles)
 	}
 	return out
 }
 
-// expire drops the files that were not used since its last call.
-func (c *HandleCache) expire() {
+// evictIdleFiles drops the files that were not used since its last call.
+func (c *HandleCache) evictIdleFiles() {
 	c.mu.Lock()
 	var out []*Handle
 	for _, e := range c.mu.byKey {

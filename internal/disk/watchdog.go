@@ -15,11 +15,11 @@ import (
 
 // The watchdog counts time in its own ticks, so a paused process does not look like a hung disk.
 const (
-	hungTicks      = 20 // ticks in WatchdogConfig.Limit; an older call counts as hung
-	slowTicks      = 4  // a call that has run for this many ticks is slow
-	idleTicks      = 4  // ticks without a sync before a directory is probed
-	recoveredTicks = 7  // ticks without a slow call that end a hang; more than the next probe needs to become slow
-	healthyTicks   = 12 // ticks without a slow call that end cluster.Degraded
+	ticksUntilHung       = 20 // ticks in WatchdogConfig.Limit; an older call counts as hung
+	ticksUntilSlow       = 4  // a call that has run for this many ticks is slow
+	idleTicksBeforeProbe = 4  // ticks without a sync before a directory is probed
+	ticksUntilRecovered  = 7  // ticks without a slow call that end a hang; more than the next probe needs to become slow
+	ticksUntilHealthy    = 12 // ticks without a slow call that end cluster.Degraded
 )
 
 // WatchdogConfig configures a Watchdog.
@@ -48,19 +48,19 @@ type Watchdog struct {
 // watchedDir is the watchdog's state for one directory.
 type watchedDir struct {
 	name, dir string // the path as configured, and its cleaned form
-	current   atomic.Pointer[callGroup]
+	current   atomic.Pointer[callsBegunInTick]
 	synced    atomic.Bool   // a sync has returned since the last tick
 	probe     chan struct{} // unbuffered: the prober is idle when a send succeeds
 	condition atomic.Int32
 	blocks    atomic.Bool // see Watchdog.Blocks
 
 	// Only the ticking goroutine uses the fields below.
-	earlier []*callGroup // oldest first
+	earlier []*callsBegunInTick // oldest first
 	health  dirHealth
 }
 
-// callGroup counts the running calls that began between two ticks.
-type callGroup struct {
+// callsBegunInTick counts the running calls that began between two ticks.
+type callsBegunInTick struct {
 	running atomic.Int64
 	syncing atomic.Int64 // how many of the running calls are syncs
 	age     int          // in ticks
@@ -74,16 +74,16 @@ type dirHealth struct {
 
 // tick returns the directory's condition, given the oldest running call's age and whether a sync has returned.
 func (v *dirHealth) tick(oldest int, synced bool) cluster.Condition {
-	if v.sinceSlow++; oldest > slowTicks {
+	if v.sinceSlow++; oldest > ticksUntilSlow {
 		v.sinceSlow = 0
 	}
 	if v.sinceSync++; synced {
 		v.sinceSync = 0
 	}
-	switch v.hung = oldest > hungTicks || v.hung && v.sinceSlow < recoveredTicks; {
+	switch v.hung = oldest > ticksUntilHung || v.hung && v.sinceSlow < ticksUntilRecovered; {
 	case v.hung:
 		return cluster.Unhealthy
-	case v.sinceSlow < healthyTicks:
+	case v.sinceSlow < ticksUntilHealthy:
 		return cluster.Degraded
 	}
 	return cluster.Healthy
@@ -96,8 +96,8 @@ func StartWatchdog(fs FS, cfg WatchdogConfig) *Watchdog {
 	for _, name := range cfg.Dirs {
 		dir := path.Clean(name)
 		if !slices.ContainsFunc(w.dirs, func(d *watchedDir) bool { return d.dir == dir }) {
-			d := &watchedDir{name: name, dir: dir, probe: make(chan struct{}), health: dirHealth{sinceSlow: healthyTicks}}
-			d.current.Store(&callGroup{})
+			d := &watchedDir{name: name, dir: dir, probe: make(chan struct{}), health: dirHealth{sinceSlow: ticksUntilHealthy}}
+			d.current.Store(&callsBegunInTick{})
 			w.dirs = append(w.dirs, d)
 		}
 	}
@@ -110,7 +110,7 @@ func StartWatchdog(fs FS, cfg WatchdogConfig) *Watchdog {
 }
 
 func (w *Watchdog) run(ctx context.Context) {
-	ticker := time.NewTicker(w.cfg.Limit / hungTicks)
+	ticker := time.NewTicker(w.cfg.Limit / ticksUntilHung)
 	defer ticker.Stop()
 	for ctx.Err() == nil {
 		select {
@@ -127,18 +127,18 @@ func (w *Watchdog) run(ctx context.Context) {
 }
 
 func (w *Watchdog) tick(d *watchedDir) {
-	// The newest callGroup is kept even if it is empty: a call may be about to join it.
-	d.earlier = slices.DeleteFunc(d.earlier, func(c *callGroup) bool { return c.running.Load() == 0 })
-	d.earlier = append(d.earlier, d.current.Swap(&callGroup{}))
+	// The newest callsBegunInTick is kept even if it is empty: a call may be about to join it.
+	d.earlier = slices.DeleteFunc(d.earlier, func(c *callsBegunInTick) bool { return c.running.Load() == 0 })
+	d.earlier = append(d.earlier, d.current.Swap(&callsBegunInTick{}))
 	for _, c := range d.earlier {
 		c.age++
 	}
 	v, wasHung := &d.health, d.health.hung
 	d.condition.Store(int32(v.tick(d.earlier[0].age, d.synced.Swap(false))))
-	d.blocks.Store(v.hung && slices.ContainsFunc(d.earlier, func(c *callGroup) bool {
-		return c.age > slowTicks && c.running.Load() > c.syncing.Load()
+	d.blocks.Store(v.hung && slices.ContainsFunc(d.earlier, func(c *callsBegunInTick) bool {
+		return c.age > ticksUntilSlow && c.running.Load() > c.syncing.Load()
 	}))
-	if v.hung || v.sinceSync >= idleTicks && w.cfg.Probing() {
+	if v.hung || v.sinceSync >= idleTicksBeforeProbe && w.cfg.Probing() {
 		chans.Signal(d.probe)
 	}
 	if v.hung != wasHung {
@@ -206,7 +206,7 @@ func (w *Watchdog) dirOf(name string) *watchedDir {
 }
 
 // beginCall counts a call as running until endCall. d may be nil.
-func (d *watchedDir) beginCall() *callGroup {
+func (d *watchedDir) beginCall() *callsBegunInTick {
 	if d == nil {
 		return nil
 	}
@@ -216,7 +216,7 @@ func (d *watchedDir) beginCall() *callGroup {
 }
 
 // beginSync counts a sync as running until endSync.
-func (d *watchedDir) beginSync() *callGroup {
+func (d *watchedDir) beginSync() *callsBegunInTick {
 	c := d.beginCall()
 	if c != nil {
 		c.syncing.Add(1)
@@ -224,13 +224,13 @@ func (d *watchedDir) beginSync() *callGroup {
 	return c
 }
 
-func (c *callGroup) endSync() {
+func (c *callsBegunInTick) endSync() {
 	if c.endCall(); c != nil {
 		c.syncing.Add(-1)
 	}
 }
 
-func (c *callGroup) endCall() {
+func (c *callsBegunInTick) endCall() {
 	if c != nil {
 		c.running.Add(-1)
 	}

@@ -50,13 +50,13 @@ func LooksLikeTLS(first []byte) bool {
 // Explain turns an error of TLS into a *Failure, and returns any other error as it is.
 // With TLS 1.3, a client learns that its certificate was refused only when it reads.
 func Explain(err error) error {
-	if f := explain(err); f != nil {
+	if f := classifyTLSError(err); f != nil {
 		return f
 	}
 	return err
 }
 
-func explain(err error) *Failure {
+func classifyTLSError(err error) *Failure {
 	if f, ok := errors.AsType[*Failure](err); ok {
 		return f
 	}

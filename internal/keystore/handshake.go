@@ -47,7 +47,7 @@ func (s *Store) accept(ctx context.Context, nc net.Conn) (*Conn, error) {
 	err := c.runHandshake(ctx, "the client closed the connection during the TLS handshake: it may not trust this listener's certificate")
 	if err == nil {
 		c.principal, err = s.Principal(c.ConnectionState())
-	} else if f := explain(err); f != nil && f.Cause == WrongProtocol {
+	} else if f := classifyTLSError(err); f != nil && f.Cause == WrongProtocol {
 		c.socket.writeNonBlocking([]byte(wrongProtocolAlert))
 	}
 	return c, err
@@ -73,7 +73,7 @@ func (c *Conn) runHandshake(ctx context.Context, ifClosed string) error {
 	if err == nil {
 		return nil
 	}
-	if f := explain(err); f != nil {
+	if f := classifyTLSError(err); f != nil {
 		return f
 	}
 	op, _ := errors.AsType[*net.OpError](err)

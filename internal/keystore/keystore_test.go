@@ -182,7 +182,7 @@ func TestUnfinishedHandshakesAreBounded(t *testing.T) {
 			near, _ := net.Pipe()
 			go func() {
 				_, err := store.Accept(context.Background(), near)
-				ended <- explain(err).Cause
+				ended <- classifyTLSError(err).Cause
 			}()
 		}
 		for range handshakesMax + 1 {

@@ -12,7 +12,7 @@ import (
 	"unicode/utf16"
 )
 
-var errOtherScheme = errors.New("another encryption scheme")
+var errNotTripleDES = errors.New("another encryption scheme")
 
 // decryptTripleDES decrypts a PKCS8 key of the scheme PBE-SHA1-3DES. Keys written for
 // Kafka often have it, because Java long read no better one. No library exports it.
@@ -28,7 +28,7 @@ func decryptTripleDES(der []byte, password string) ([]byte, error) {
 		Data []byte
 	}
 	if _, err := asn1.Unmarshal(der, &info); err != nil || info.Scheme.ID.String() != "1.2.840.113549.1.12.1.3" {
-		return nil, errOtherScheme
+		return nil, errNotTripleDES
 	}
 	p, data := info.Scheme.Parameters, info.Data
 	block, err := des.NewTripleDESCipher(derivePKCS12(1, password, p.Salt, p.Rounds)[:24])

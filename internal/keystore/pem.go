@@ -61,7 +61,7 @@ func decryptKey(block *pem.Block, password string) (crypto.PrivateKey, error) {
 	case password == "":
 		return nil, errKeyPassword
 	default:
-		if der, err = decryptTripleDES(der, password); errors.Is(err, errOtherScheme) {
+		if der, err = decryptTripleDES(der, password); errors.Is(err, errNotTripleDES) {
 			key, _, err := pkcs8.ParsePrivateKey(block.Bytes, []byte(password))
 			if err != nil {
 				return nil, fmt.Errorf("%w, or its scheme is neither PBES2 nor PBE-SHA1-3DES", errKeyPassword)

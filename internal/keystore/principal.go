@@ -101,16 +101,16 @@ func parseRules(text string) ([]mappingRule, error) {
 			if err != nil {
 				return nil, fmt.Errorf("ssl.principal.mapping.rules: patterns have RE2's syntax, without lookarounds and backreferences: %w", err)
 			}
-			r.template = translateReplacement(m[2], r.pattern.NumSubexp())
+			r.template = javaReplacementToGo(m[2], r.pattern.NumSubexp())
 		}
 		rules = append(rules, r)
 	}
 	return rules, nil
 }
 
-// translateReplacement translates Java's replacement syntax to Go's. A reference takes as many
+// javaReplacementToGo translates Java's replacement syntax to Go's. A reference takes as many
 // digits as still name a group. One that names no group is literal text.
-func translateReplacement(replacement string, groups int) string {
+func javaReplacementToGo(replacement string, groups int) string {
 	return groupReference.ReplaceAllStringFunc(replacement, func(ref string) string {
 		switch {
 		case ref[0] == '\\':

@@ -15,8 +15,8 @@ import (
 	"strandline/internal/chans"
 )
 
-// pollEvery is how often a Set reads its files.
-const pollEvery = 2 * time.Second
+// reloadPollInterval is how often a Set reads its files.
+const reloadPollInterval = 2 * time.Second
 
 // Set holds the stores of a node's TLS listeners and reloads them. A nil Set has none.
 type Set struct {
@@ -84,7 +84,7 @@ func (s *Set) Close(ctx context.Context) error {
 func (s *Set) poll(ctx context.Context) {
 	defer close(s.stopped)
 	logged := map[string]string{} // the last logged reload error, by listener
-	for chans.Sleep(ctx, pollEvery) {
+	for chans.Sleep(ctx, reloadPollInterval) {
 		for name, store := range s.stores {
 			changed, err := store.Reload()
 			if changed {

@@ -109,7 +109,7 @@ func New(network Network, self Identity) *Mesh {
 	m := &Mesh{
 		network: network, self: self, pendingLimit: func() int { return pendingConnsMax },
 		streams: map[string]streamHandler{}, methods: map[string]method{}, pools: map[poolKey]*pool{},
-		offers: map[Endpoint]chan net.Conn{}, dialLog: newLogLimit(), acceptLog: newLogLimit(),
+		offers: map[Endpoint]chan net.Conn{}, dialLog: newLogRateLimiter(), acceptLog: newLogRateLimiter(),
 	}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	return m

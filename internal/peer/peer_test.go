@@ -37,7 +37,7 @@ func TestEachCallGetsItsOwnReply(t *testing.T) {
 	a, _, _ := listening(t, 1, "c")
 	_, to, _ := listening(t, 2, "c")
 	var calls sync.WaitGroup
-	for n := range 3 * callsMax {
+	for n := range 3 * concurrentCallsMax {
 		calls.Go(func() {
 			sum, err := Call[int](t.Context(), a, to, "add", n)
 			assert.NoError(t, err)

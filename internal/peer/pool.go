@@ -7,10 +7,10 @@ import (
 )
 
 const (
-	// callsMax bounds the calls of one method in flight to one node. More wait.
-	callsMax = 64
-	// idleMax bounds the connections that a pool keeps between calls.
-	idleMax = 8
+	// concurrentCallsMax bounds the calls of one method in flight to one node. More wait.
+	concurrentCallsMax = 64
+	// idleConnsMax bounds the connections that a pool keeps between calls.
+	idleConnsMax = 8
 )
 
 type poolKey struct {
@@ -31,7 +31,7 @@ func (m *Mesh) pool(key poolKey) *pool {
 	defer m.mu.Unlock()
 	p := m.pools[key]
 	if p == nil {
-		p = &pool{mesh: m, to: key.to, slots: make(chan struct{}, callsMax), idle: make(chan *callConn, idleMax)}
+		p = &pool{mesh: m, to: key.to, slots: make(chan struct{}, concurrentCallsMax), idle: make(chan *callConn, idleConnsMax)}
 		m.pools[key] = p
 	}
 	return p

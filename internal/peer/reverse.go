@@ -17,11 +17,11 @@ import (
 const reverseStream = "reverse"
 
 const (
-	// offerTimeout is how long a reverse connection waits for the controller to use it.
-	offerTimeout = 30 * time.Second
-	// offerPause is the wait after a reverse connection fails, and offerTries bounds such failures in a row.
-	offerPause = 250 * time.Millisecond
-	offerTries = 240
+	// reverseConnIdleTimeout is how long a reverse connection waits for the controller to use it.
+	reverseConnIdleTimeout = 30 * time.Second
+	// reverseConnRetryDelay is the wait after a reverse connection fails, and reverseConnAttemptsMax bounds such failures in a row.
+	reverseConnRetryDelay  = 250 * time.Millisecond
+	reverseConnAttemptsMax = 240
 )
 
 // runReverseConns offers reverse connections to a controller until that has failed for a while. The
@@ -32,13 +32,13 @@ func (m *Mesh) runReverseConns(to Endpoint) {
 	}
 	m.spawn(func() {
 		defer m.offering.Delete(to)
-		for failed := 0; failed < offerTries; {
+		for failed := 0; failed < reverseConnAttemptsMax; {
 			if m.offerReverseConn(to) {
 				failed = 0
 				continue
 			}
 			failed++
-			if !chans.Sleep(m.ctx, offerPause) {
+			if !chans.Sleep(m.ctx, reverseConnRetryDelay) {
 				return
 			}
 		}
@@ -52,7 +52,7 @@ func (m *Mesh) offerReverseConn(to Endpoint) bool {
 		return false
 	}
 	stop := context.AfterFunc(m.ctx, func() { _ = raw.Close() })
-	c, first, err := peekWithin(raw, offerTimeout+greetingTimeout)
+	c, first, err := peekWithin(raw, reverseConnIdleTimeout+greetingTimeout)
 	stop()
 	if err != nil || first != magic || !m.spawn(func() {
 		if serve := m.acceptNode(m.ctx, incomingConn{conn: c}, Controller, &Guard{}); serve != nil {
@@ -92,12 +92,12 @@ func (m *Mesh) reverseConnsOf(to Endpoint) chan net.Conn {
 }
 
 // holdReverseConn keeps an offered connection until it is taken. It closes one that has waited
-// for offerTimeout, so that a network failure does not leave a dead connection behind.
+// for reverseConnIdleTimeout, so that a network failure does not leave a dead connection behind.
 func (m *Mesh) holdReverseConn(c net.Conn, from Endpoint) {
 	select {
 	case m.reverseConnsOf(from) <- c:
 		return
-	case <-time.After(offerTimeout):
+	case <-time.After(reverseConnIdleTimeout):
 	case <-m.ctx.Done():
 	}
 	_ = c.Close()

@@ -94,13 +94,13 @@ var (
 		"give the listener the same protocol on all nodes, or set node.security.transition while that changes")
 	errNeedsLogin = errors.New("the listener requires a SASL login, but the node sent none: " +
 		"give the listener the same protocol on all nodes, or set node.security.transition while that changes")
-	errNoTLS     = errors.New("the listener has no TLS, but the connection uses it: give the listener the same protocol on all nodes")
-	errNoLogin   = errors.New("the listener has no SASL, but the node tried to log in: give the listener the same protocol on all nodes")
-	errNodesOnly = errors.New("a controller listener takes no Kafka clients once any listener is secured: use a client listener")
+	errNoTLS                      = errors.New("the listener has no TLS, but the connection uses it: give the listener the same protocol on all nodes")
+	errNoLogin                    = errors.New("the listener has no SASL, but the node tried to log in: give the listener the same protocol on all nodes")
+	errClientOnControllerListener = errors.New("a controller listener takes no Kafka clients once any listener is secured: use a client listener")
 )
 
-// newLogLimit returns a rate limiter for logging failed dials or accepts, since nodes retry forever.
-func newLogLimit() *rate.Limiter { return rate.NewLimiter(rate.Every(5*time.Second), 10) }
+// newLogRateLimiter returns a rate limiter for logging failed dials or accepts, since nodes retry forever.
+func newLogRateLimiter() *rate.Limiter { return rate.NewLimiter(rate.Every(5*time.Second), 10) }
 
 func (m *Mesh) warn(limit *rate.Limiter, msg string, args ...any) {
 	if m.security.Logger != nil && m.ctx.Err() == nil && limit.Allow() {

@@ -13,14 +13,14 @@ import (
 )
 
 const (
-	// crowdedFirstByteTimeout is how long a new connection may be silent on a crowded listener.
-	crowdedFirstByteTimeout = 500 * time.Millisecond
+	// firstByteTimeoutUnderLoad is how long a new connection may be silent on a crowded listener.
+	firstByteTimeoutUnderLoad = 500 * time.Millisecond
 	// startupWaitMax is how long a Kafka client waits for a node that is starting. It is
 	// then disconnected, so that it tries another broker.
 	startupWaitMax = time.Second
-	// unroutedMax bounds a listener's connections that no server has taken yet. More
+	// unroutedConnsMax bounds a listener's connections that no server has taken yet. More
 	// wait in the listen queue.
-	unroutedMax = 256
+	unroutedConnsMax = 256
 	// handshakeTimeout bounds a TLS handshake, from the connect on.
 	handshakeTimeout = 10 * time.Second
 	// tlsHandshake is the first byte that a TLS client sends.
@@ -32,7 +32,7 @@ const (
 // remaining (client) connections. The mesh owns l: closing the result turns away only clients.
 // With TLS, they have finished their handshake, and have the methods Principal and NetConn.
 func (m *Mesh) Split(l net.Listener, scope Scope, g Guard) net.Listener {
-	s := &splitListener{mesh: m, guard: g, socket: l, scope: scope, clients: make(chan net.Conn), unrouted: make(chan struct{}, unroutedMax)}
+	s := &splitListener{mesh: m, guard: g, socket: l, scope: scope, clients: make(chan net.Conn), unrouted: make(chan struct{}, unroutedConnsMax)}
 	s.ctx, s.cancel = context.WithCancel(m.ctx)
 	if !m.spawn(func() {
 		m.spawn(s.run)
@@ -104,7 +104,7 @@ func (s *splitListener) routeConn(ctx context.Context, raw net.Conn) (serve func
 	stop := context.AfterFunc(ctx, func() { _ = raw.Close() })
 	limit := greetingTimeout
 	if s.guard.TLS != nil || s.guard.NodesOnly {
-		limit = crowdedFirstByteTimeout // after this timeout, identify continues to wait for the first byte
+		limit = firstByteTimeoutUnderLoad // after this timeout, identify continues to wait for the first byte
 	}
 	c, first, err := s.firstByte(raw, limit)
 	kept := stop()
@@ -114,7 +114,7 @@ func (s *splitListener) routeConn(ctx context.Context, raw net.Conn) (serve func
 		_ = c.Close()
 	case first == magic || s.guard.TLS != nil || s.guard.NodesOnly:
 		<-s.unrouted
-		return s.identify(ctx, c)
+		return s.handshakeAndRoute(ctx, c)
 	case first == tlsHandshake && s.scope&InterBroker != 0 && (!s.served.Load() || s.ctx.Err() != nil):
 		// Close without a warning: when a starting or stopping broker hangs up, the command line probes for TLS, and that does
 		// not indicate a misconfiguration.
@@ -131,9 +131,9 @@ func (s *splitListener) routeConn(ctx context.Context, raw net.Conn) (serve func
 	return nil
 }
 
-// identify runs the handshakes of a connection. For a node, it returns the function that
+// handshakeAndRoute runs the handshakes of a connection. For a node, it returns the function that
 // serves its stream. It passes on or closes any other connection.
-func (s *splitListener) identify(ctx context.Context, raw net.Conn) (serve func()) {
+func (s *splitListener) handshakeAndRoute(ctx context.Context, raw net.Conn) (serve func()) {
 	stop := context.AfterFunc(ctx, func() { _ = raw.Close() })
 	c, first, err := s.acceptTLS(ctx, raw)
 	switch {
@@ -147,7 +147,7 @@ func (s *splitListener) identify(ctx context.Context, raw net.Conn) (serve func(
 	case s.guard.NodesOnly && first == tlsHandshake:
 		s.mesh.logRefusal(raw, &s.guard, errNoTLS)
 	case s.guard.NodesOnly:
-		s.mesh.logRefusal(raw, &s.guard, errNodesOnly)
+		s.mesh.logRefusal(raw, &s.guard, errClientOnControllerListener)
 	case s.passToAccept(ctx, c.conn):
 		return nil
 	}
@@ -193,9 +193,9 @@ func (e encryptedConn) NetConn() net.Conn { return e.socket }
 // firstByte waits for a connection's first byte. Nodes give up after greetingTimeout, so a longer silence means a Kafka
 // client. If many connections are waiting, the wait ends early, so that silent clients neither delay others nor get evicted.
 func (s *splitListener) firstByte(raw net.Conn, limit time.Duration) (c net.Conn, first byte, err error) {
-	for range limit / crowdedFirstByteTimeout {
-		c, first, err = peekWithin(raw, crowdedFirstByteTimeout)
-		if !errors.Is(err, os.ErrDeadlineExceeded) || !s.guard.NodesOnly && s.pending.Len() > min(s.mesh.pendingLimit(), unroutedMax)/2 {
+	for range limit / firstByteTimeoutUnderLoad {
+		c, first, err = peekWithin(raw, firstByteTimeoutUnderLoad)
+		if !errors.Is(err, os.ErrDeadlineExceeded) || !s.guard.NodesOnly && s.pending.Len() > min(s.mesh.pendingLimit(), unroutedConnsMax)/2 {
 			break
 		}
 	}
@@ -226,7 +226,7 @@ func (s *splitListener) passToAccept(ctx context.Context, c net.Conn) bool {
 		case <-s.ctx.Done():
 			return false
 		case <-time.After(startupWaitMax):
-			if !s.served.Load() || len(s.unrouted) == unroutedMax {
+			if !s.served.Load() || len(s.unrouted) == unroutedConnsMax {
 				return false
 			}
 		}

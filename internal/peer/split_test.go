@@ -59,7 +59,7 @@ func TestManySilentClientsAreAllServedAndDelayNoNodeForLong(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, l := New(nil, Identity{Node: 1}), make(pipes)
 		defer m.Close()
-		others, served := m.Split(l, InterBroker, Guard{}), make(chan net.Conn, 2*unroutedMax)
+		others, served := m.Split(l, InterBroker, Guard{}), make(chan net.Conn, 2*unroutedConnsMax)
 		go func() {
 			for c, err := others.Accept(); err == nil; c, err = others.Accept() {
 				served <- c

@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// sliceSeconds, multiplied by the rate, gives the result of Slice and the largest burst after an idle period.
-	sliceSeconds = 0.1
+	// burstSeconds, multiplied by the rate, gives the result of Slice and the largest burst after an idle period.
+	burstSeconds = 0.1
 	// timerMaxSeconds keeps a huge debt from overflowing a time.Duration.
 	timerMaxSeconds = 3600
 )
@@ -43,7 +43,7 @@ func (l *Limiter) SetRate(bytesPerSecond float64) {
 	}
 	l.update(func() {
 		if rate := min(bytesPerSecond, math.MaxInt64); rate != l.rate {
-			l.rate, l.debt = rate, -rate*sliceSeconds
+			l.rate, l.debt = rate, -rate*burstSeconds
 		}
 	})
 }
@@ -76,7 +76,7 @@ func (l *Limiter) sliceLocked() int64 {
 	if l.rate == 0 {
 		return math.MaxInt64
 	}
-	return int64(math.Ceil(l.rate * sliceSeconds))
+	return int64(math.Ceil(l.rate * burstSeconds))
 }
 
 // TakeSlice queues a request for up to most bytes. When it begins, it is granted no more than Slice bytes.
@@ -94,7 +94,7 @@ func (l *Limiter) update(change func()) {
 	defer l.mu.Unlock()
 	now := time.Now()
 	passed := now.Sub(l.at).Seconds()
-	l.at, l.debt, l.waited = now, max(l.debt-passed*l.rate, -l.rate*sliceSeconds), l.waited+passed*float64(len(l.queue))
+	l.at, l.debt, l.waited = now, max(l.debt-passed*l.rate, -l.rate*burstSeconds), l.waited+passed*float64(len(l.queue))
 	change()
 	for len(l.queue) > 0 && (l.rate == 0 || l.debt <= 0) {
 		t := l.queue[0]
@@ -152,7 +152,7 @@ func (t *Turn) ChargeActual(moved int64) {
 		if t.HasBegun() {
 			moved -= t.bytes
 		}
-		l.debt = max(l.debt+float64(moved), -l.rate*sliceSeconds)
+		l.debt = max(l.debt+float64(moved), -l.rate*burstSeconds)
 		l.queue = slices.DeleteFunc(l.queue, func(q *Turn) bool { return q == t })
 	})
 }

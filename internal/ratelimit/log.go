@@ -15,10 +15,10 @@ type Log struct {
 	ResetWhenFull bool
 
 	mu    sync.Mutex
-	kinds map[string]*kindState
+	kinds map[string]*logSuppressionState
 }
 
-type kindState struct {
+type logSuppressionState struct {
 	next       time.Time
 	suppressed int
 }
@@ -36,18 +36,18 @@ func (l *Log) AllowWithCount(kind string, every time.Duration) (suppressed int, 
 	now := time.Now()
 	switch k := l.kinds[kind]; {
 	case l.kinds == nil:
-		l.kinds = map[string]*kindState{}
+		l.kinds = map[string]*logSuppressionState{}
 	case k != nil && now.Before(k.next):
 		k.suppressed++
 		return 0, false
 	case k != nil:
 		suppressed = k.suppressed
 	case l.KindsMax > 0 && len(l.kinds) >= l.KindsMax:
-		maps.DeleteFunc(l.kinds, func(_ string, old *kindState) bool { return l.ResetWhenFull || !now.Before(old.next) })
+		maps.DeleteFunc(l.kinds, func(_ string, old *logSuppressionState) bool { return l.ResetWhenFull || !now.Before(old.next) })
 		if len(l.kinds) >= l.KindsMax {
 			return 0, false
 		}
 	}
-	l.kinds[kind] = &kindState{next: now.Add(every)}
+	l.kinds[kind] = &logSuppressionState{next: now.Add(every)}
 	return suppressed, true
 }

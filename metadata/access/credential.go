@@ -95,7 +95,7 @@ func (c Credential) Row() Row {
 
 // User returns the name in a row that stores or deletes a credential.
 func (r Row) User() (name string, ok bool) {
-	if r.table() != credentialRow {
+	if r.tablePrefix() != credentialRow {
 		return "", false
 	}
 	return varint.NewReader([]byte(r.Key[1:])).String(), true

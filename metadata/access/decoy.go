@@ -20,15 +20,15 @@ const (
 	// kafkaSaltFormat is a number of 130 bits in base 36, as Kafka's tools make it. Its length varies.
 	kafkaSaltFormat saltFormat = "kafka"
 	ownSaltFormat   saltFormat = "base32:26" // the format that NewSalt produces
-	// saltMax bounds the length of a decoy salt, and saltFormatsMax the salt formats in a seed.
-	saltMax        = 1024
-	saltFormatsMax = 64
+	// decoySaltMaxBytes bounds the length of a decoy salt, and saltFormatsMax the salt formats in a seed.
+	decoySaltMaxBytes = 1024
+	saltFormatsMax    = 64
 )
 
-var kafkaSalt = regexp.MustCompile(`^(1[0-9a-z]{25}|[1-9a-z][0-9a-z]{21,24})$`)
+var kafkaSaltPattern = regexp.MustCompile(`^(1[0-9a-z]{25}|[1-9a-z][0-9a-z]{21,24})$`)
 
-// alphabets lists the character sets of salts, narrowest first. Any other salt counts as "bytes".
-var alphabets = []struct{ name, letters string }{
+// saltAlphabets lists the character sets of salts, narrowest first. Any other salt counts as "bytes".
+var saltAlphabets = []struct{ name, letters string }{
 	{"hex", "0123456789abcdef"},
 	{"base32", "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567"},
 	{"text", "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"},
@@ -36,15 +36,15 @@ var alphabets = []struct{ name, letters string }{
 
 func saltFormatOf(salt []byte) saltFormat {
 	name := "bytes"
-	for _, a := range slices.Backward(alphabets) {
+	for _, a := range slices.Backward(saltAlphabets) {
 		if len(bytes.Trim(salt, a.letters)) == 0 {
 			name = a.name
 		}
 	}
-	if name == "text" && kafkaSalt.Match(salt) {
+	if name == "text" && kafkaSaltPattern.Match(salt) {
 		return kafkaSaltFormat
 	}
-	return saltFormat(fmt.Sprintf("%s:%d", name, min(len(salt), saltMax)))
+	return saltFormat(fmt.Sprintf("%s:%d", name, min(len(salt), decoySaltMaxBytes)))
 }
 
 // generate makes a salt of this form. random returns as many bytes as it is asked for.
@@ -56,8 +56,8 @@ func (f saltFormat) generate(random func(n int) []byte) []byte {
 	var name string
 	var length uint
 	_, _ = fmt.Sscan(strings.Replace(string(f), ":", " ", 1), &name, &length) // saltFormatOf wrote f, so it parses
-	salt := random(int(min(length, saltMax)))
-	for _, a := range alphabets {
+	salt := random(int(min(length, decoySaltMaxBytes)))
+	for _, a := range saltAlphabets {
 		if a.name == name {
 			for i, b := range salt {
 				salt[i] = a.letters[int(b)%len(a.letters)]

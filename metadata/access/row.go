@@ -15,10 +15,10 @@ var ErrCorrupt = errors.New("corrupt users, ACLs or quotas")
 
 // The first byte of a key names its table.
 const (
-	aclRow        = 'A'
-	credentialRow = 'C'
-	quotaRow      = 'Q'
-	seededRow     = 'S'
+	aclRow                   = 'A'
+	credentialRow            = 'C'
+	quotaRow                 = 'Q'
+	initialUsersMarkerPrefix = 'S'
 )
 
 const (
@@ -31,7 +31,7 @@ const (
 type Row struct{ Key, Value string }
 
 // SeededRow returns the row that sets Tables.Seeded.
-func SeededRow() Row { return Row{Key: string(seededRow), Value: valueVersion} }
+func SeededRow() Row { return Row{Key: string(initialUsersMarkerPrefix), Value: valueVersion} }
 
 // Deletion returns the row that deletes r's entry.
 func (r Row) Deletion() Row { return Row{Key: r.Key} }
@@ -41,10 +41,10 @@ func (r Row) String() string { return fmt.Sprintf("row %q", r.Key) }
 
 // RemovesRights reports whether the row adds an ACL that denies or deletes one that allows.
 func (r Row) RemovesRights() bool {
-	return r.table() == aclRow && (Permission(r.Key[len(r.Key)-1]) == Deny) == (r.Value != "")
+	return r.tablePrefix() == aclRow && (Permission(r.Key[len(r.Key)-1]) == Deny) == (r.Value != "")
 }
 
-func (r Row) table() byte {
+func (r Row) tablePrefix() byte {
 	if r.Key == "" {
 		return 0
 	}

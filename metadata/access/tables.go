@@ -23,14 +23,14 @@ func (t Tables) Apply(rows []Row) (Tables, error) {
 	acls, credentials, quotas := newEditor(t.ACLs, readACL), newEditor(t.Credentials, readCredential), newEditor(t.Quotas, readQuota)
 	for _, r := range rows {
 		var ok bool
-		switch r.table() {
+		switch r.tablePrefix() {
 		case aclRow:
 			ok = acls.apply(r)
 		case credentialRow:
 			ok = credentials.apply(r)
 		case quotaRow:
 			ok = quotas.apply(r)
-		case seededRow:
+		case initialUsersMarkerPrefix:
 			t.Seeded, ok = r.Value != "", r == SeededRow() || r == SeededRow().Deletion()
 		}
 		if !ok {
@@ -44,12 +44,12 @@ func (t Tables) Apply(rows []Row) (Tables, error) {
 // StoredRow returns the stored row with r's key. If there is none, it returns a row that deletes that key.
 func (t Tables) StoredRow(r Row) Row {
 	switch {
-	case r.table() == aclRow:
-		return t.ACLs.stored(r)
-	case r.table() == credentialRow:
-		return t.Credentials.stored(r)
-	case r.table() == quotaRow:
-		return t.Quotas.stored(r)
+	case r.tablePrefix() == aclRow:
+		return t.ACLs.storedRowOrDeletion(r)
+	case r.tablePrefix() == credentialRow:
+		return t.Credentials.storedRowOrDeletion(r)
+	case r.tablePrefix() == quotaRow:
+		return t.Quotas.storedRowOrDeletion(r)
 	case r.Key == SeededRow().Key && t.Seeded:
 		return SeededRow()
 	}
@@ -123,7 +123,7 @@ func (t Table[T]) get(key []byte) (e T, ok bool) {
 	return e, false
 }
 
-func (t Table[T]) stored(r Row) Row {
+func (t Table[T]) storedRowOrDeletion(r Row) Row {
 	if e, ok := t.get([]byte(r.Key)); ok {
 		return e.Row()
 	}

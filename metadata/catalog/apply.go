@@ -31,17 +31,17 @@ func Apply(ctx Context, sum Summary, r Reader, ev Event) (Edit, error) {
 	}
 	switch ev := ev.(type) {
 	case StartedEvent:
-		return applyStarted(ctx, sum, r, ev)
+		return applyUploadStarted(ctx, sum, r, ev)
 	case PublishedEvent:
-		return applyPublished(ctx, sum, r, ev)
+		return applySegmentPublished(ctx, sum, r, ev)
 	case AbandonedEvent:
-		return applyAbandoned(ctx, sum, r, ev)
+		return applyUploadAbandoned(ctx, sum, r, ev)
 	case LogStartEvent:
 		return advanceLogStart(ctx, sum, r, ev)
 	case RemovedEvent:
-		return applyRemoved(ctx, sum, r, ev)
+		return applySegmentsRemoved(ctx, sum, r, ev)
 	case SwappedEvent:
-		return applySwapped(ctx, sum, r, ev)
+		return applySegmentsSwapped(ctx, sum, r, ev)
 	case CleanPointEvent:
 		return recordCleanPoint(ctx, sum, ev)
 	case ImportEvent:
@@ -49,7 +49,7 @@ func Apply(ctx Context, sum Summary, r Reader, ev Event) (Edit, error) {
 	case ResetEvent:
 		return applyReset(ctx, sum, r, ev)
 	case RestoredEvent:
-		return applyRestored(ctx, sum, r, ev)
+		return applySegmentRestored(ctx, sum, r, ev)
 	}
 	return Edit{}, fmt.Errorf("catalog event %T is not known", ev)
 }
@@ -77,7 +77,7 @@ func checkEpoch(ctx Context, asked cluster.LeaderEpoch) error {
 		"leader epoch %d is not known here yet, the partition is at %d", asked, ctx.LeaderEpoch)
 }
 
-func applyStarted(ctx Context, sum Summary, r Reader, ev StartedEvent) (Edit, error) {
+func applyUploadStarted(ctx Context, sum Summary, r Reader, ev StartedEvent) (Edit, error) {
 	sp := ev.Span
 	if sp.End <= sp.Base || sp.Key == "" || sp.LeaderEpoch > ev.LeaderEpoch || ev.Rewrite && ev.Ahead {
 		return Edit{}, request.Refuse(request.ErrInvalidRequest,
@@ -95,9 +95,9 @@ func applyStarted(ctx Context, sum Summary, r Reader, ev StartedEvent) (Edit, er
 			"segment %s exists already and is %s", sp.ID, old.State)
 	}
 	if ev.Rewrite {
-		err = checkRewrite(sum, r, sp)
+		err = checkSpanCoversLiveSegments(sum, r, sp)
 	} else {
-		err = checkUpload(sum, sp, ev.LeaderEpoch, ev.Ahead)
+		err = checkUploadExtendsRemoteLog(sum, sp, ev.LeaderEpoch, ev.Ahead)
 	}
 	if err != nil {
 		return Edit{}, err
@@ -117,9 +117,9 @@ func applyStarted(ctx Context, sum Summary, r Reader, ev StartedEvent) (Edit, er
 	}}}, nil
 }
 
-// checkUpload returns an error unless the segment extends the remote log from its end offset. If ahead
+// checkUploadExtendsRemoteLog returns an error unless the segment extends the remote log from its end offset. If ahead
 // is set, the segment may also start after that offset.
-func checkUpload(sum Summary, sp request.SegmentSpan, epoch cluster.LeaderEpoch, ahead bool) error {
+func checkUploadExtendsRemoteLog(sum Summary, sp request.SegmentSpan, epoch cluster.LeaderEpoch, ahead bool) error {
 	switch {
 	case sum.Importing() && sum.ImportEpoch != epoch:
 		return request.Refuse(request.ErrInvalidSegmentState, "leader epoch %d has not begun the import", epoch)
@@ -133,7 +133,7 @@ func checkUpload(sum Summary, sp request.SegmentSpan, epoch cluster.LeaderEpoch,
 	return nil
 }
 
-func applyPublished(ctx Context, sum Summary, r Reader, ev PublishedEvent) (Edit, error) {
+func applySegmentPublished(ctx Context, sum Summary, r Reader, ev PublishedEvent) (Edit, error) {
 	s, err := requireSegment(r, ev.ID)
 	if err != nil {
 		return Edit{}, err
@@ -144,7 +144,7 @@ func applyPublished(ctx Context, sum Summary, r Reader, ev PublishedEvent) (Edit
 	if err := checkPublishable(ctx, s, ev.LeaderEpoch); err != nil {
 		return Edit{}, err
 	}
-	if err := checkUpload(sum, s.SegmentSpan, ev.LeaderEpoch, false); err != nil {
+	if err := checkUploadExtendsRemoteLog(sum, s.SegmentSpan, ev.LeaderEpoch, false); err != nil {
 		return Edit{}, err
 	}
 	if ev.Object.Rewritten || ev.Object.Imported != sum.Importing() {
@@ -213,7 +213,7 @@ func checkObject(id cluster.SegmentID, o request.ObjectSummary, epoch cluster.Le
 	return nil
 }
 
-func applyAbandoned(ctx Context, sum Summary, r Reader, ev AbandonedEvent) (Edit, error) {
+func applyUploadAbandoned(ctx Context, sum Summary, r Reader, ev AbandonedEvent) (Edit, error) {
 	s, ok, err := r.Segment(ev.ID)
 	switch {
 	case err != nil:
@@ -259,7 +259,7 @@ func advanceLogStart(ctx Context, sum Summary, r Reader, ev LogStartEvent) (Edit
 	return e, nil
 }
 
-func applyRemoved(ctx Context, sum Summary, r Reader, ev RemovedEvent) (Edit, error) {
+func applySegmentsRemoved(ctx Context, sum Summary, r Reader, ev RemovedEvent) (Edit, error) {
 	if len(ev.IDs) > MaxRemovedIDs {
 		return Edit{}, request.Refuse(request.ErrInvalidRequest,
 			"%d segments are too many for one request, the bound is %d", len(ev.IDs), MaxRemovedIDs)

@@ -28,7 +28,7 @@ func FindTimestamp(sum Summary, r Reader, ts int64, from cluster.Offset) (Segmen
 	} else if ok {
 		base = s.Base
 	}
-	base, err := search(r, base, sum.RemoteEnd, func(s Segment) bool { return s.PrefixMaxTimestamp >= ts })
+	base, err := binarySearchLiveSegments(r, base, sum.RemoteEnd, func(s Segment) bool { return s.PrefixMaxTimestamp >= ts })
 	if err != nil {
 		return Segment{}, false, err
 	}
@@ -49,7 +49,7 @@ func FindEpoch(sum Summary, r Reader, e cluster.LeaderEpoch) (Segment, bool, err
 	if sum.Readable().LiveCount == 0 {
 		return Segment{}, false, nil
 	}
-	base, err := search(r, 0, sum.RemoteEnd, func(s Segment) bool { return s.Object.FirstEpoch > e })
+	base, err := binarySearchLiveSegments(r, 0, sum.RemoteEnd, func(s Segment) bool { return s.Object.FirstEpoch > e })
 	if err != nil || base == 0 {
 		return Segment{}, false, err
 	}
@@ -60,9 +60,9 @@ func FindEpoch(sum Summary, r Reader, e cluster.LeaderEpoch) (Segment, bool, err
 	return s, true, nil
 }
 
-// search does a binary search among the live segments that start in [lo, hi). It returns the base offset of the first for
+// binarySearchLiveSegments does a binary search among the live segments that start in [lo, hi). It returns the base offset of the first for
 // which later is true, or hi if there is none. If later is true for a segment, it must be true for all following ones.
-func search(r Reader, lo, hi cluster.Offset, later func(Segment) bool) (cluster.Offset, error) {
+func binarySearchLiveSegments(r Reader, lo, hi cluster.Offset, later func(Segment) bool) (cluster.Offset, error) {
 	for lo < hi {
 		mid := lo + (hi-lo)/2
 		s, ok, err := r.LiveAtOrBefore(mid)

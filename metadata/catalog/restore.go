@@ -38,7 +38,7 @@ func applyReset(ctx Context, sum Summary, r Reader, ev ResetEvent) (Edit, error)
 	return e, err
 }
 
-func applyRestored(ctx Context, sum Summary, r Reader, ev RestoredEvent) (Edit, error) {
+func applySegmentRestored(ctx Context, sum Summary, r Reader, ev RestoredEvent) (Edit, error) {
 	found := ev.Segment
 	old, known, err := r.Segment(found.ID)
 	switch {
@@ -58,7 +58,7 @@ func applyRestored(ctx Context, sum Summary, r Reader, ev RestoredEvent) (Edit, 
 	case found.End <= sum.LogStart:
 		return Edit{Summary: sum}, nil
 	}
-	if err := checkUpload(sum, found.SegmentSpan, ev.LeaderEpoch, false); err != nil {
+	if err := checkUploadExtendsRemoteLog(sum, found.SegmentSpan, ev.LeaderEpoch, false); err != nil {
 		return Edit{}, err
 	}
 	e := Edit{Summary: sum}

@@ -25,8 +25,8 @@ type CleanPointEvent struct {
 func (e SwappedEvent) epoch() cluster.LeaderEpoch    { return e.LeaderEpoch }
 func (e CleanPointEvent) epoch() cluster.LeaderEpoch { return e.LeaderEpoch }
 
-// checkRewrite refuses a span that does not consist of whole live segments.
-func checkRewrite(sum Summary, r Reader, sp request.SegmentSpan) error {
+// checkSpanCoversLiveSegments refuses a span that does not consist of whole live segments.
+func checkSpanCoversLiveSegments(sum Summary, r Reader, sp request.SegmentSpan) error {
 	first, starts, err := FindOffset(sum, r, sp.Base)
 	if err != nil {
 		return err
@@ -42,7 +42,7 @@ func checkRewrite(sum Summary, r Reader, sp request.SegmentSpan) error {
 	return nil
 }
 
-func applySwapped(ctx Context, sum Summary, r Reader, ev SwappedEvent) (Edit, error) {
+func applySegmentsSwapped(ctx Context, sum Summary, r Reader, ev SwappedEvent) (Edit, error) {
 	out, err := requireSegment(r, ev.Output)
 	if err != nil {
 		return Edit{}, err
@@ -53,7 +53,7 @@ func applySwapped(ctx Context, sum Summary, r Reader, ev SwappedEvent) (Edit, er
 	if err := checkPublishable(ctx, out, ev.LeaderEpoch); err != nil {
 		return Edit{}, err
 	}
-	inputs, err := swapInputs(sum, r, ev.Inputs, out.SegmentSpan)
+	inputs, err := loadSegmentsToReplace(sum, r, ev.Inputs, out.SegmentSpan)
 	if err != nil {
 		return Edit{}, err
 	}
@@ -86,8 +86,8 @@ func applySwapped(ctx Context, sum Summary, r Reader, ev SwappedEvent) (Edit, er
 	return e, nil
 }
 
-// swapInputs returns the segments of these ids if they are live and cover the span, in order.
-func swapInputs(sum Summary, r Reader, ids []cluster.SegmentID, sp request.SegmentSpan) ([]Segment, error) {
+// loadSegmentsToReplace returns the segments of these ids if they are live and cover the span, in order.
+func loadSegmentsToReplace(sum Summary, r Reader, ids []cluster.SegmentID, sp request.SegmentSpan) ([]Segment, error) {
 	if sum.Importing() {
 		return nil, errImporting()
 	}

@@ -50,7 +50,7 @@ func Encode(c Command) ([]byte, error) {
 func AppendRecord(b []byte, r Record) []byte {
 	payload, version := appendPayload(nil, r), versionOf(r)
 	if version > 1 {
-		payload = appendExtension(payload, r)
+		payload = appendVersion2Fields(payload, r)
 	}
 	b = varint.Uint(b, uint64(r.kind()))
 	b = varint.Uint(b, version)
@@ -113,7 +113,7 @@ func decodeRecord(r *varint.Reader, level cluster.FeatureLevel) (Record, error) 
 	}
 	rec := recordReaders[Kind(kind)](payload)
 	if version > 1 {
-		rec = readExtension(payload, rec)
+		rec = readVersion2Fields(payload, rec)
 	}
 	if !payload.Failed() && (versionOf(rec) != version || LevelOf(rec) > max(1, level)) {
 		payload.Fail(fmt.Sprintf("version %d does not fit its content or level %d", version, level))
@@ -232,16 +232,16 @@ var recordReaders = map[Kind]func(*varint.Reader) Record{
 		return ProducerIDsAllocated{Next: cluster.ProducerID(r.Int())}
 	},
 	KindDeletedTopicForgotten: func(r *varint.Reader) Record { return DeletedTopicForgotten{Topic: r.ID()} },
-	KindSegmentStarted:        readSegmentChanged(readStarted),
-	KindSegmentPublished:      readSegmentChanged(readPublished),
-	KindSegmentAbandoned:      readSegmentChanged(readAbandoned),
+	KindSegmentStarted:        readSegmentChanged(readUploadStartedEvent),
+	KindSegmentPublished:      readSegmentChanged(readSegmentPublishedEvent),
+	KindSegmentAbandoned:      readSegmentChanged(readUploadAbandonedEvent),
 	KindLogStartAdvanced:      readSegmentChanged(readLogStart),
-	KindSegmentsRemoved:       readSegmentChanged(readRemoved),
-	KindSegmentsSwapped:       readSegmentChanged(readSwapped),
+	KindSegmentsRemoved:       readSegmentChanged(readSegmentsRemovedEvent),
+	KindSegmentsSwapped:       readSegmentChanged(readSegmentsSwappedEvent),
 	KindCleanPointRecorded:    readSegmentChanged(readCleanPoint),
-	KindImportBegun:           readSegmentChanged(readImport),
-	KindCatalogReset:          readSegmentChanged(readReset),
-	KindSegmentRestored:       readSegmentChanged(readRestored),
+	KindImportBegun:           readSegmentChanged(readImportEvent),
+	KindCatalogReset:          readSegmentChanged(readCatalogResetEvent),
+	KindSegmentRestored:       readSegmentChanged(readSegmentRestoredEvent),
 }
 
 func appendBrokerRegistered(b []byte, v BrokerRegistered) []byte {

@@ -25,7 +25,7 @@ func appendSegmentChanged(b []byte, v SegmentChanged) []byte {
 		return appendSegmentIDs(varint.Int(b, int64(ev.LeaderEpoch)), ev.IDs)
 	case catalog.SwappedEvent:
 		b = appendSegmentIDs(varint.Int(b, int64(ev.LeaderEpoch)), ev.Inputs)
-		return varint.Int(appendFlaggedObject(append(b, ev.Output[:]...), ev.Object), int64(ev.FilteredAt))
+		return varint.Int(appendObjectSummaryWithFlags(append(b, ev.Output[:]...), ev.Object), int64(ev.FilteredAt))
 	case catalog.CleanPointEvent:
 		return appendInts(b, int64(ev.LeaderEpoch), int64(ev.Offset), ev.WaitMs)
 	case catalog.ImportEvent:
@@ -34,7 +34,7 @@ func appendSegmentChanged(b []byte, v SegmentChanged) []byte {
 		return appendInts(b, int64(ev.LeaderEpoch), ev.Generation, int64(ev.Floor), int64(ev.Base))
 	case catalog.RestoredEvent:
 		s := ev.Segment
-		b = appendFlaggedObject(catalog.AppendSpan(varint.Int(b, int64(ev.LeaderEpoch)), s.SegmentSpan), s.Object)
+		b = appendObjectSummaryWithFlags(catalog.AppendSpan(varint.Int(b, int64(ev.LeaderEpoch)), s.SegmentSpan), s.Object)
 		return appendInts(b, int64(s.FilteredAt), s.Generation, s.UploadedMs)
 	}
 	return b
@@ -47,15 +47,15 @@ func readSegmentChanged(event func(*varint.Reader) catalog.Event) func(*varint.R
 	}
 }
 
-func readStarted(r *varint.Reader) catalog.Event {
+func readUploadStartedEvent(r *varint.Reader) catalog.Event {
 	return catalog.StartedEvent{LeaderEpoch: readEpoch(r), Span: catalog.ReadSpan(r), DeadlineMs: r.Int()}
 }
 
-func readPublished(r *varint.Reader) catalog.Event {
+func readSegmentPublishedEvent(r *varint.Reader) catalog.Event {
 	return catalog.PublishedEvent{LeaderEpoch: readEpoch(r), ID: r.ID(), Object: catalog.ReadObject(r)}
 }
 
-func readAbandoned(r *varint.Reader) catalog.Event {
+func readUploadAbandonedEvent(r *varint.Reader) catalog.Event {
 	return catalog.AbandonedEvent{LeaderEpoch: readEpoch(r), ID: r.ID()}
 }
 
@@ -63,13 +63,13 @@ func readLogStart(r *varint.Reader) catalog.Event {
 	return catalog.LogStartEvent{LeaderEpoch: readEpoch(r), Offset: readOffset(r), BatchBase: readOffset(r)}
 }
 
-func readRemoved(r *varint.Reader) catalog.Event {
+func readSegmentsRemovedEvent(r *varint.Reader) catalog.Event {
 	return catalog.RemovedEvent{LeaderEpoch: readEpoch(r), IDs: readSegmentIDs(r)}
 }
 
-func readSwapped(r *varint.Reader) catalog.Event {
+func readSegmentsSwappedEvent(r *varint.Reader) catalog.Event {
 	return catalog.SwappedEvent{
-		LeaderEpoch: readEpoch(r), Inputs: readSegmentIDs(r), Output: r.ID(), Object: readFlaggedObject(r), FilteredAt: readOffset(r),
+		LeaderEpoch: readEpoch(r), Inputs: readSegmentIDs(r), Output: r.ID(), Object: readObjectSummaryWithFlags(r), FilteredAt: readOffset(r),
 	}
 }
 
@@ -77,22 +77,22 @@ func readCleanPoint(r *varint.Reader) catalog.Event {
 	return catalog.CleanPointEvent{LeaderEpoch: readEpoch(r), Offset: readOffset(r), WaitMs: r.Int()}
 }
 
-func readImport(r *varint.Reader) catalog.Event {
+func readImportEvent(r *varint.Reader) catalog.Event {
 	return catalog.ImportEvent{LeaderEpoch: readEpoch(r), Base: readOffset(r), End: readOffset(r)}
 }
 
-func readReset(r *varint.Reader) catalog.Event {
+func readCatalogResetEvent(r *varint.Reader) catalog.Event {
 	return catalog.ResetEvent{LeaderEpoch: readEpoch(r), Generation: r.Int(), Floor: readOffset(r), Base: readOffset(r)}
 }
 
-func readRestored(r *varint.Reader) catalog.Event {
+func readSegmentRestoredEvent(r *varint.Reader) catalog.Event {
 	return catalog.RestoredEvent{LeaderEpoch: readEpoch(r), Segment: request.RestoredSegment{
-		SegmentSpan: catalog.ReadSpan(r), Object: readFlaggedObject(r), FilteredAt: readOffset(r), Generation: r.Int(), UploadedMs: r.Int(),
+		SegmentSpan: catalog.ReadSpan(r), Object: readObjectSummaryWithFlags(r), FilteredAt: readOffset(r), Generation: r.Int(), UploadedMs: r.Int(),
 	}}
 }
 
-// appendEventExtension appends the extra fields that version 2 of a catalog event's record has.
-func appendEventExtension(b []byte, ev catalog.Event) []byte {
+// appendEventVersion2Fields appends the extra fields that version 2 of a catalog event's record has.
+func appendEventVersion2Fields(b []byte, ev catalog.Event) []byte {
 	switch ev := ev.(type) {
 	case catalog.StartedEvent:
 		return varint.Bool(b, ev.Rewrite)
@@ -102,7 +102,7 @@ func appendEventExtension(b []byte, ev catalog.Event) []byte {
 	return b
 }
 
-func readEventExtension(r *varint.Reader, ev catalog.Event) catalog.Event {
+func readEventVersion2Fields(r *varint.Reader, ev catalog.Event) catalog.Event {
 	switch ev := ev.(type) {
 	case catalog.StartedEvent:
 		ev.Rewrite = r.Bool()
@@ -115,11 +115,11 @@ func readEventExtension(r *varint.Reader, ev catalog.Event) catalog.Event {
 	return ev
 }
 
-func appendFlaggedObject(b []byte, o request.ObjectSummary) []byte {
+func appendObjectSummaryWithFlags(b []byte, o request.ObjectSummary) []byte {
 	return catalog.AppendFlags(catalog.AppendObject(b, o), o)
 }
 
-func readFlaggedObject(r *varint.Reader) request.ObjectSummary {
+func readObjectSummaryWithFlags(r *varint.Reader) request.ObjectSummary {
 	return catalog.ReadFlags(r, catalog.ReadObject(r))
 }
 

@@ -6,8 +6,8 @@ import (
 	"strandline/metadata/request"
 )
 
-// appendExtension appends the extra fields of a version 2 record, which follow its version 1 payload.
-func appendExtension(b []byte, rec Record) []byte {
+// appendVersion2Fields appends the extra fields of a version 2 record, which follow its version 1 payload.
+func appendVersion2Fields(b []byte, rec Record) []byte {
 	switch v := rec.(type) {
 	case BrokerRegistered:
 		b = AppendStrings(b, v.Defaults)
@@ -25,13 +25,13 @@ func appendExtension(b []byte, rec Record) []byte {
 			}
 		}
 	case SegmentChanged:
-		b = appendEventExtension(b, v.Event)
+		b = appendEventVersion2Fields(b, v.Event)
 	}
 	return b
 }
 
-// readExtension reads what appendExtension wrote.
-func readExtension(r *varint.Reader, rec Record) Record {
+// readVersion2Fields reads what appendVersion2Fields wrote.
+func readVersion2Fields(r *varint.Reader, rec Record) Record {
 	switch v := rec.(type) {
 	case BrokerRegistered:
 		v.Defaults = ReadStrings(r)
@@ -50,7 +50,7 @@ func readExtension(r *varint.Reader, rec Record) Record {
 			}
 		}
 	case SegmentChanged:
-		v.Event = readEventExtension(r, v.Event)
+		v.Event = readEventVersion2Fields(r, v.Event)
 		return v
 	}
 	return rec

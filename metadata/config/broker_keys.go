@@ -139,8 +139,8 @@ var brokerSynonyms = map[string][]string{
 	"log.flush.interval.ms": {"log.flush.interval.ms", "log.flush.scheduler.interval.ms"},
 }
 
-// unitMs is the unit of a broker key whose topic key is in milliseconds.
-var unitMs = map[string]int64{
+// millisPerUnitByKey is the unit of a broker key whose topic key is in milliseconds.
+var millisPerUnitByKey = map[string]int64{
 	"log.retention.minutes": minuteMs,
 	"log.retention.hours":   hourMs,
 	"log.roll.hours":        hourMs,

@@ -299,7 +299,7 @@ func TestEveryAcceptedKeyIsInTheReference(t *testing.T) {
 			require.True(t, listed(section, k.Name, k.Effect), k.Name)
 		}
 	}
-	for _, group := range foreignKeys {
+	for _, group := range obsoleteAndVendorKeys {
 		for name := range strings.FieldsSeq(group.names) {
 			require.True(t, listed(brokers, name, Ignored), name)
 		}

@@ -65,11 +65,11 @@ func parseConnectionLimits(b *Broker, v values) error {
 	if b.ConnectionsMaxIdle == 0 {
 		return keyErr("connections.max.idle.ms", "connections.max.idle.ms=0 would close every connection at once: set a positive value, or -1 for no limit")
 	}
-	return checkPerIP(Layers{Static: v})
+	return checkPerIPConnectionLimits(Layers{Static: v})
 }
 
-// checkPerIP rejects per-address limits that admit no address at all.
-func checkPerIP(l Layers) error {
+// checkPerIPConnectionLimits rejects per-address limits that admit no address at all.
+func checkPerIPConnectionLimits(l Layers) error {
 	if c := EffectiveConnections(l, nil); c.PerIP == 0 && len(c.Overrides) == 0 {
 		return keyErr(maxPerIP, "%s=0 would refuse every client: raise it, or list the allowed hosts in %s", maxPerIP, perIPOverrides)
 	}

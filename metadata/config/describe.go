@@ -73,7 +73,7 @@ func DescribeTopic(l Layers) []Value {
 		}
 		set := len(v.Synonyms)
 		for _, lv := range l.levels() {
-			v.Synonyms = append(v.Synonyms, synonymsSetAt(lv, k.Synonyms)...)
+			v.Synonyms = append(v.Synonyms, synonymsSetAtLevel(lv, k.Synonyms)...)
 		}
 		names := k.Synonyms
 		if len(v.Synonyms) == set && len(names) > 0 && !brokerTable.byName[names[0]].HasDefault {
@@ -94,8 +94,8 @@ func DescribeTopic(l Layers) []Value {
 	return out
 }
 
-// synonymsSetAt returns the values that one level sets for the given names.
-func synonymsSetAt(lv level, names []string) []Synonym {
+// synonymsSetAtLevel returns the values that one level sets for the given names.
+func synonymsSetAtLevel(lv level, names []string) []Synonym {
 	var out []Synonym
 	for _, name := range names {
 		k, raw := brokerKeyOrUnknown(name), lv.values[name]
@@ -161,7 +161,7 @@ func DescribeBroker(l Layers) []Value {
 		}
 		v := Value{Key: k, Name: k.Name, Sensitive: k.Sensitive(), ReadOnly: readOnly(k.Name), Source: SourceDefault}
 		for _, lv := range l.levels() {
-			v.Synonyms = append(v.Synonyms, synonymsSetAt(lv, names)...)
+			v.Synonyms = append(v.Synonyms, synonymsSetAtLevel(lv, names)...)
 		}
 		for _, name := range names {
 			if b := brokerTable.byName[name]; b.HasDefault {
@@ -201,7 +201,7 @@ func brokerDefault(k Key, l Layers) brokerDefaultValue {
 	if k.Name == "default.replication.factor" {
 		v := values(l.Static)
 		voters := cmp.Or(len(v.list("controller.quorum.voters")), len(v.list("controller.quorum.bootstrap.servers")), 1)
-		return brokerDefaultValue{strconv.Itoa(min(fullReplication, voters)), true}
+		return brokerDefaultValue{strconv.Itoa(min(targetReplicationFactor, voters)), true}
 	}
 	return brokerDefaultValue{k.Default, k.HasDefault}
 }
@@ -211,7 +211,7 @@ func DescribeCluster(overrides map[string]string) []Value {
 	var out []Value
 	for _, name := range slices.Sorted(maps.Keys(overrides)) {
 		k := brokerKeyOrUnknown(name)
-		for _, s := range synonymsSetAt(level{overrides, SourceDynamicAll}, []string{name}) {
+		for _, s := range synonymsSetAtLevel(level{overrides, SourceDynamicAll}, []string{name}) {
 			out = append(out, Value{
 				Key: k, Name: name, Value: s.Value, Null: s.Null, Source: s.Source,
 				Sensitive: k.Sensitive(), ReadOnly: readOnly(k.Name), Synonyms: []Synonym{s},

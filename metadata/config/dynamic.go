@@ -94,7 +94,7 @@ func (b *Broker) SetPoolSizes(l Layers) {
 func ValidateDynamicBroker(l Layers, changed []string, cluster bool) error {
 	if cluster {
 		// The change must suit brokers with and without overrides of their own.
-		if err := checkPerIP(l); err != nil {
+		if err := checkPerIPConnectionLimits(l); err != nil {
 			return err
 		}
 		l.Broker = l.Cluster
@@ -118,7 +118,7 @@ func ValidateDynamicBroker(l Layers, changed []string, cluster bool) error {
 		return keyErr("log.cleaner.min.compaction.lag.ms",
 			"conflict topic config setting min.compaction.lag.ms (%d) > max.compaction.lag.ms (%d)", lo, hi)
 	}
-	return checkPerIP(l)
+	return checkPerIPConnectionLimits(l)
 }
 
 // checkUpdateModes rejects keys that cannot be set at this level, with Kafka's messages.
@@ -210,8 +210,8 @@ func DynamicWarnings(l Layers, listeners []Endpoint) []Warning {
 			warnings = append(warnings, noEffectWarning(name, k.Reason))
 		case strings.HasPrefix(baseName(k), "ssl."):
 			warnings = append(warnings, noEffectWarning(name, "only the key and trust stores of a TLS listener change at run time, and only if they were set while it had TLS"))
-		case namesMissingListener(name, listeners):
-			warnings = append(warnings, noEffectWarning(name, missingListener))
+		case hasUnknownListenerPrefix(name, listeners):
+			warnings = append(warnings, noEffectWarning(name, unknownListenerReason))
 		case isLoginKey(name):
 			warnings = append(warnings, noEffectWarning(name, "SASL is set in the server configuration"))
 		}
@@ -219,10 +219,10 @@ func DynamicWarnings(l Layers, listeners []Endpoint) []Warning {
 	return warnings
 }
 
-const missingListener = "the prefix must name one of this broker's listeners, in lower case"
+const unknownListenerReason = "the prefix must name one of this broker's listeners, in lower case"
 
-// namesMissingListener reports whether a key has the prefix of a listener that does not exist.
-func namesMissingListener(name string, listeners []Endpoint) bool {
+// hasUnknownListenerPrefix reports whether a key has the prefix of a listener that does not exist.
+func hasUnknownListenerPrefix(name string, listeners []Endpoint) bool {
 	rest, prefixed := strings.CutPrefix(name, listenerPrefix)
 	return prefixed && !slices.ContainsFunc(listeners, func(e Endpoint) bool {
 		return strings.HasPrefix(rest, strings.ToLower(e.Name)+".")

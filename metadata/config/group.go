@@ -17,7 +17,7 @@ type Groups struct {
 	MaxSessionTimeout     time.Duration
 	MaxSize               int32
 
-	Consumer        kindNumbers
+	Consumer        numericGroupConfigs
 	ConsumerMaxSize int32
 	Assignors       []string // the first assignor is the default
 	MigrationPolicy string   // bidirectional, upgrade, downgrade or disabled
@@ -38,7 +38,7 @@ type Group struct {
 	AssignmentInterval time.Duration
 }
 
-var consumerNumbers = []boundedKey{bounded("heartbeat.interval.ms"), bounded("session.timeout.ms"), bounded("assignment.interval.ms")}
+var consumerGroupNumericKeys = []boundedKey{keyWithMinAndMax("heartbeat.interval.ms"), keyWithMinAndMax("session.timeout.ms"), keyWithMinAndMax("assignment.interval.ms")}
 
 func parseGroups(b *Broker, v values) error {
 	protocols := v.list("group.coordinator.rebalance.protocols")
@@ -49,7 +49,7 @@ func parseGroups(b *Broker, v values) error {
 		InitialRebalanceDelay: v.ms("group.initial.rebalance.delay.ms"),
 		MinSessionTimeout:     bound("group.min.session.timeout.ms"), MaxSessionTimeout: bound("group.max.session.timeout.ms"),
 		MaxSize:         v.int32("group.max.size"),
-		Consumer:        parseKindNumbers("consumer.", consumerNumbers, v),
+		Consumer:        parseNumericGroupConfigs("consumer.", consumerGroupNumericKeys, v),
 		ConsumerMaxSize: v.int32("group.consumer.max.size"), Assignors: v.list("group.consumer.assignors"),
 		MigrationPolicy:   v.text("group.consumer.migration.policy"),
 		OffsetMetadataMax: v.int32("offset.metadata.max.bytes"), OffsetsCommitTimeout: v.ms("offsets.commit.timeout.ms"),
@@ -64,7 +64,7 @@ func parseGroups(b *Broker, v values) error {
 		return keyErr("group.consumer.assignors", "group.consumer.assignors is empty: want uniform, range or both")
 	}
 	session, heartbeat := g.Consumer.find("session.timeout.ms"), g.Consumer.find("heartbeat.interval.ms")
-	for _, n := range []kindNumber{session, heartbeat, g.Consumer.find("assignment.interval.ms")} {
+	for _, n := range []numericGroupConfig{session, heartbeat, g.Consumer.find("assignment.interval.ms")} {
 		if high := "group.consumer." + n.high; n.highest < n.lowest {
 			return keyErr(high, "%s must be greater than or equal to group.consumer.%s", high, n.low)
 		}
@@ -120,7 +120,7 @@ func DescribeGroup(overrides map[string]string, broker Layers) []Value {
 			}
 		}
 		for _, lv := range broker.levels() {
-			v.Synonyms = append(v.Synonyms, synonymsSetAt(lv, k.Synonyms)...)
+			v.Synonyms = append(v.Synonyms, synonymsSetAtLevel(lv, k.Synonyms)...)
 		}
 		for _, name := range k.Synonyms {
 			if b := brokerTable.byName[name]; b.HasDefault {

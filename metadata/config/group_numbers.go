@@ -9,22 +9,22 @@ import (
 // prefixes such as "share." and "group.share.".
 type boundedKey struct{ key, low, high string }
 
-func bounded(key string) boundedKey { return boundedKey{key, "min." + key, "max." + key} }
+func keyWithMinAndMax(key string) boundedKey { return boundedKey{key, "min." + key, "max." + key} }
 
-// kindNumbers are the broker's defaults and bounds for the numeric keys of a kind of group.
-type kindNumbers []kindNumber
+// numericGroupConfigs are the broker's defaults and bounds for the numeric keys of a kind of group.
+type numericGroupConfigs []numericGroupConfig
 
-type kindNumber struct {
+type numericGroupConfig struct {
 	boundedKey
 	// prefix is the group type's key prefix, such as "share.". groupKey and brokerKey are full config names.
 	prefix, groupKey, brokerKey string
 	value, lowest, highest      int64
 }
 
-func parseKindNumbers(prefix string, keys []boundedKey, v values) kindNumbers {
-	var numbers kindNumbers
+func parseNumericGroupConfigs(prefix string, keys []boundedKey, v values) numericGroupConfigs {
+	var numbers numericGroupConfigs
 	for _, k := range keys {
-		n := kindNumber{boundedKey: k, prefix: prefix, groupKey: prefix + k.key, brokerKey: "group." + prefix + k.key, highest: math.MaxInt64}
+		n := numericGroupConfig{boundedKey: k, prefix: prefix, groupKey: prefix + k.key, brokerKey: "group." + prefix + k.key, highest: math.MaxInt64}
 		n.value = v.int64(n.brokerKey)
 		if k.low != "" {
 			n.lowest = v.int64("group." + prefix + k.low)
@@ -37,30 +37,30 @@ func parseKindNumbers(prefix string, keys []boundedKey, v values) kindNumbers {
 	return numbers
 }
 
-func (ns kindNumbers) find(key string) kindNumber {
-	if i := slices.IndexFunc(ns, func(n kindNumber) bool { return n.key == key }); i >= 0 {
+func (ns numericGroupConfigs) find(key string) numericGroupConfig {
+	if i := slices.IndexFunc(ns, func(n numericGroupConfig) bool { return n.key == key }); i >= 0 {
 		return ns[i]
 	}
-	return kindNumber{}
+	return numericGroupConfig{}
 }
 
 // of returns a group's value of this config, not yet clamped to the broker's minimum and maximum.
-func (n kindNumber) of(overrides map[string]string, dynamic Layers) int64 {
+func (n numericGroupConfig) of(overrides map[string]string, dynamic Layers) int64 {
 	if own, ok := groupValue(n.groupKey, overrides).(int64); ok {
 		return own
 	}
-	return dynamicOr(dynamic, n.brokerKey, n.value)
+	return dynamicOverrideOr(dynamic, n.brokerKey, n.value)
 }
 
 // effective returns a group's value within the bounds, which may have changed since it was set.
-func (ns kindNumbers) effective(key string, overrides map[string]string, dynamic Layers) int64 {
+func (ns numericGroupConfigs) effective(key string, overrides map[string]string, dynamic Layers) int64 {
 	n := ns.find(key)
 	return min(max(n.of(overrides, dynamic), n.lowest), n.highest)
 }
 
 // check compares a group's values with their bounds. scope is "group." for the broker's
 // own keys, and "" for those of a group.
-func (ns kindNumbers) check(scope string, overrides map[string]string) error {
+func (ns numericGroupConfigs) check(scope string, overrides map[string]string) error {
 	for _, n := range ns {
 		if err := n.check(scope, overrides); err != nil {
 			return err
@@ -73,7 +73,7 @@ func (ns kindNumbers) check(scope string, overrides map[string]string) error {
 	return nil
 }
 
-func (n kindNumber) check(scope string, overrides map[string]string) error {
+func (n numericGroupConfig) check(scope string, overrides map[string]string) error {
 	switch key, value := scope+n.groupKey, n.of(overrides, Layers{}); {
 	case value < n.lowest:
 		return keyErr(key, "%s must be greater than or equal to group.%s%s", key, n.prefix, n.low)
@@ -93,8 +93,8 @@ func groupValue(name string, overrides map[string]string) any {
 	return nil
 }
 
-// dynamicOr returns the dynamic override of a broker key, or static if there is none.
-func dynamicOr[T any](l Layers, name string, static T) T {
+// dynamicOverrideOr returns the dynamic override of a broker key, or static if there is none.
+func dynamicOverrideOr[T any](l Layers, name string, static T) T {
 	_, own := l.Broker[name]
 	if _, all := l.Cluster[name]; (own || all) && brokerTable.byName[name].Dynamic != ReadOnly {
 		if v, ok := l.brokerValue(name).(T); ok {

@@ -109,7 +109,7 @@ func keyErr(key, format string, args ...any) error {
 
 var (
 	topicTable  = newKeyTable(TopicScope, topicKeys())
-	brokerTable = newKeyTable(BrokerScope, brokerKeys(), authorizerKeys(), nodeKeys(), connectionKeys(), quotaKeys(), tlsKeys(), consoleKeys(), schemaRegistryKeys(), saslKeys(), storeKeys(), bucketKeys(), zoneKeys(), PriceKeys(), cleanerKeys(), throttleKeys(), groupBrokerKeys(), shareBrokerKeys(), streamsBrokerKeys(), offsetsTopicKeys(), transactionKeys(), leaderBalanceKeys(), movementKeys(), ignoredKeys(), unsafeKeys())
+	brokerTable = newKeyTable(BrokerScope, brokerKeys(), authorizerKeys(), nodeKeys(), connectionKeys(), quotaKeys(), tlsKeys(), consoleKeys(), schemaRegistryKeys(), saslKeys(), storeKeys(), bucketKeys(), zoneKeys(), PriceKeys(), cleanerKeys(), throttleKeys(), groupBrokerKeys(), shareBrokerKeys(), streamsBrokerKeys(), offsetsTopicKeys(), transactionKeys(), leaderBalanceKeys(), replicaPlacementKeys(), ignoredKeys(), unsafeKeys())
 	groupTable  = newKeyTable(GroupScope, groupKeys())
 )
 
@@ -170,7 +170,7 @@ func NearestKey(name string, scope Scope) string {
 // ResemblesKey reports whether name is a broker or topic key, or so close to a
 // broker key that it is probably a typo.
 func ResemblesKey(name string) bool {
-	if _, ok := TopicKey(name); ok || strings.HasPrefix(name, listenerPrefix) || foreignKeyReason(name) != "" {
+	if _, ok := TopicKey(name); ok || strings.HasPrefix(name, listenerPrefix) || obsoleteOrVendorKeyReason(name) != "" {
 		return true
 	}
 	edits := 1

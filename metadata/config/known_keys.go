@@ -203,9 +203,9 @@ client.quota.callback.class CLASS -
 `},
 }
 
-// foreignKeys appear in the files of older Kafka versions, distributions and
+// obsoleteAndVendorKeys appear in the files of older Kafka versions, distributions and
 // container images. Kafka 4 ignores them too. A name that ends in a dot is a prefix.
-var foreignKeys = []struct{ reason, names string }{
+var obsoleteAndVendorKeys = []struct{ reason, names string }{
 	{"Kafka 4.0 removed it", `inter.broker.protocol.version log.message.format.version log.message.downconversion.enable
 offsets.commit.required.acks reserved.broker.max.id broker.id.generation.enable leader.imbalance.per.broker.percentage
 controlled.shutdown.max.retries controlled.shutdown.retry.backoff.ms auto.include.jmx.reporter`},
@@ -219,9 +219,9 @@ controlled.shutdown.max.retries controlled.shutdown.retry.backoff.ms auto.includ
 	{"config.providers does not list this provider", "config.providers."},
 }
 
-// foreignKeyReason returns why a key of foreignKeys has no effect, or "" for any other key.
-func foreignKeyReason(key string) string {
-	for _, group := range foreignKeys {
+// obsoleteOrVendorKeyReason returns why a key of obsoleteAndVendorKeys has no effect, or "" for any other key.
+func obsoleteOrVendorKeyReason(key string) string {
+	for _, group := range obsoleteAndVendorKeys {
 		for name := range strings.FieldsSeq(group.names) {
 			if key == name || strings.HasSuffix(name, ".") && strings.HasPrefix(key, name) {
 				return group.reason

@@ -14,8 +14,8 @@ const (
 	replaceAfterKey  = "auto.rebalance.replace.after.ms"
 )
 
-// movementKeys returns the broker keys that steer where replicas go.
-func movementKeys() []Key {
+// replicaPlacementKeys returns the broker keys that steer where replicas go.
+func replicaPlacementKeys() []Key {
 	return []Key{
 		perBroker(defineKey(CordonKey, List, "", nil,
 			"Entries of log.dirs that get no new replicas, or * for all. A broker whose directories are all cordoned gets none.")),

@@ -97,8 +97,8 @@ func connectionWarnings(b Broker) []Warning {
 		case brokerKeyOrUnknown(name).Effect != Effective:
 		case isLoginKey(name) && len(b.SASL.Listeners) == 0: // loginWarnings reports these keys
 		case strings.HasPrefix(name, listenerKeyPrefix(AdminListener)+"ssl."):
-		case namesMissingListener(name, b.Listeners) && !slices.ContainsFunc(b.ControllerListeners, func(l string) bool { return strings.HasPrefix(name, listenerKeyPrefix(l)) }):
-			warnings = append(warnings, noEffectWarning(name, missingListener))
+		case hasUnknownListenerPrefix(name, b.Listeners) && !slices.ContainsFunc(b.ControllerListeners, func(l string) bool { return strings.HasPrefix(name, listenerKeyPrefix(l)) }):
+			warnings = append(warnings, noEffectWarning(name, unknownListenerReason))
 		case strings.HasSuffix(name, maxConnections) && b.Static[name] == "0":
 			warnings = append(warnings, Warning{Key: name, Text: name + "=0 admits no client; remove the key to allow any number"})
 		}
@@ -115,8 +115,8 @@ func checkKeys(props map[string]string) (values, []Warning, []error) {
 		switch {
 		case name == "zookeeper.connect" && text != "":
 			errs = append(errs, keyErr(name, "zookeeper.connect: there is no ZooKeeper, the broker keeps its own metadata; delete the line"))
-		case !known && foreignKeyReason(name) != "":
-			warnings = append(warnings, noEffectWarning(name, foreignKeyReason(name)))
+		case !known && obsoleteOrVendorKeyReason(name) != "":
+			warnings = append(warnings, noEffectWarning(name, obsoleteOrVendorKeyReason(name)))
 		case !known:
 			errs = append(errs, unknownKeyError(name))
 		case !k.HasDefault && strings.TrimSpace(props[name]) == "":

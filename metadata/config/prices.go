@@ -41,7 +41,7 @@ func (priceRule) violation(_ string, v any) string {
 	return ""
 }
 
-func priceItem(key string) string {
+func billingItemOfPriceKey(key string) string {
 	item, _, _ := strings.Cut(strings.TrimPrefix(key, pricePrefix), ".")
 	return item
 }
@@ -49,7 +49,7 @@ func priceItem(key string) string {
 func (v values) prices() Prices {
 	p := Prices{}
 	for _, k := range PriceKeys() {
-		p[priceItem(k.Name)], _ = v.get(k.Name).(float64)
+		p[billingItemOfPriceKey(k.Name)], _ = v.get(k.Name).(float64)
 	}
 	return p
 }
@@ -74,6 +74,6 @@ func (p Prices) Set(key, value string) error {
 	if err != nil {
 		return keyErr(key, "%s is %.60q; want only a number from 0 to %d, such as 0.023, without a comma, currency sign, quotes or comment", key, value, priceMax)
 	}
-	p[priceItem(key)], _ = v.(float64)
+	p[billingItemOfPriceKey(key)], _ = v.(float64)
 	return nil
 }

@@ -44,7 +44,7 @@ func Reference() string {
 	b.WriteString("\n## Kafka keys without effect\n\nSetting one logs a warning.\n\n| why | keys |\n|---|---|\n")
 	writeBrokerKeysByReason(&b, Ignored)
 	b.WriteString("\nThese keys of other releases and distributions have no effect either. A name that ends in a dot is a prefix.\n\n| why | keys |\n|---|---|\n")
-	for _, group := range foreignKeys {
+	for _, group := range obsoleteAndVendorKeys {
 		fmt.Fprintf(&b, "| %s | %s |\n", group.reason, formatAsCode(strings.Fields(group.names)))
 	}
 	b.WriteString("\n## Kafka keys that are refused at startup\n\n" +

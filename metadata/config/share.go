@@ -12,7 +12,7 @@ type ShareGroups struct {
 	MaxSize     int32 // members of a group
 	MaxSessions int32 // share sessions of this broker
 
-	numbers              kindNumbers
+	numbers              numericGroupConfigs
 	deadLetterPrefix     string
 	deadLetterAutoCreate bool
 }
@@ -32,9 +32,9 @@ type ShareGroup struct {
 	DeadLetterCopy, DeadLetterAutoCreate bool
 }
 
-var shareNumbers = []boundedKey{
-	bounded("heartbeat.interval.ms"), bounded("session.timeout.ms"), bounded("record.lock.duration.ms"),
-	bounded("delivery.count.limit"), bounded("partition.max.record.locks"), bounded("assignment.interval.ms"),
+var shareGroupNumericKeys = []boundedKey{
+	keyWithMinAndMax("heartbeat.interval.ms"), keyWithMinAndMax("session.timeout.ms"), keyWithMinAndMax("record.lock.duration.ms"),
+	keyWithMinAndMax("delivery.count.limit"), keyWithMinAndMax("partition.max.record.locks"), keyWithMinAndMax("assignment.interval.ms"),
 	{key: "retry.backoff.ms"},
 	{key: "retry.backoff.max.ms"},
 }
@@ -71,7 +71,7 @@ func shareBrokerKeys() []Key {
 func parseShareGroups(b *Broker, v values) error {
 	b.Groups.Share = ShareGroups{
 		MaxSize: v.int32("group.share.max.size"), MaxSessions: v.int32("group.share.max.share.sessions"),
-		numbers:          parseKindNumbers("share.", shareNumbers, v),
+		numbers:          parseNumericGroupConfigs("share.", shareGroupNumericKeys, v),
 		deadLetterPrefix: v.text("errors.deadletterqueue.topic.name.prefix"), deadLetterAutoCreate: v.bool("errors.deadletterqueue.auto.create.topics.enable"),
 	}
 	return b.Groups.Share.numbers.check("group.", nil)
@@ -100,8 +100,8 @@ func (s ShareGroups) Effective(overrides map[string]string, dynamic Layers) Shar
 		DeadLetterCopy: groupValue("errors.deadletterqueue.copy.record.enable", overrides) == true,
 		Reset:          "latest",
 
-		DeadLetterPrefix:     dynamicOr(dynamic, "errors.deadletterqueue.topic.name.prefix", s.deadLetterPrefix),
-		DeadLetterAutoCreate: dynamicOr(dynamic, "errors.deadletterqueue.auto.create.topics.enable", s.deadLetterAutoCreate),
+		DeadLetterPrefix:     dynamicOverrideOr(dynamic, "errors.deadletterqueue.topic.name.prefix", s.deadLetterPrefix),
+		DeadLetterAutoCreate: dynamicOverrideOr(dynamic, "errors.deadletterqueue.auto.create.topics.enable", s.deadLetterAutoCreate),
 	}
 	g.DeadLetterTopic, _ = groupValue("errors.deadletterqueue.topic.name", overrides).(string)
 	if reset, ok := groupValue("share.auto.offset.reset", overrides).(string); ok {

@@ -17,7 +17,7 @@ type StreamsGroups struct {
 	Enabled bool
 	MaxSize int32
 
-	numbers  kindNumbers
+	numbers  numericGroupConfigs
 	zoneTags []string
 }
 
@@ -30,8 +30,8 @@ type StreamsGroup struct {
 	AcceptableRecoveryLag int64
 }
 
-var streamsNumbers = []boundedKey{
-	bounded("heartbeat.interval.ms"), bounded("session.timeout.ms"), bounded("assignment.interval.ms"),
+var streamsGroupNumericKeys = []boundedKey{
+	keyWithMinAndMax("heartbeat.interval.ms"), keyWithMinAndMax("session.timeout.ms"), keyWithMinAndMax("assignment.interval.ms"),
 	{key: "num.standby.replicas", high: "max.standby.replicas"},
 	{key: "task.offset.interval.ms", low: "min.task.offset.interval.ms"},
 	{key: "initial.rebalance.delay.ms"},
@@ -63,7 +63,7 @@ func streamsBrokerKeys() []Key {
 func parseStreamsGroups(b *Broker, v values) error {
 	b.Groups.Streams = StreamsGroups{
 		Enabled: slices.Contains(v.list("group.coordinator.rebalance.protocols"), "streams"), MaxSize: v.int32("group.streams.max.size"),
-		numbers: parseKindNumbers("streams.", streamsNumbers, v), zoneTags: v.list("group.streams.rack.aware.assignment.tags"),
+		numbers: parseNumericGroupConfigs("streams.", streamsGroupNumericKeys, v), zoneTags: v.list("group.streams.rack.aware.assignment.tags"),
 	}
 	return b.Groups.Streams.numbers.check("group.", nil)
 }

@@ -204,7 +204,7 @@ func parseAdminSecurity(b *Broker, v values) error {
 // tlsWarnings lists the ssl.* keys that no listener reads.
 func tlsWarnings(b Broker) (warnings []Warning) {
 	for _, name := range nonDefaultTLSKeys(b.Static) {
-		if len(b.TLS) == 0 && !namesMissingListener(name, b.Listeners) {
+		if len(b.TLS) == 0 && !hasUnknownListenerPrefix(name, b.Listeners) {
 			warnings = append(warnings, noEffectWarning(name, "no listener has TLS"))
 		}
 	}

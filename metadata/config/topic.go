@@ -182,7 +182,7 @@ func parseBrokerSynonym(name, raw string) (text string, v any, ok bool) {
 	if err != nil {
 		return "", nil, false
 	}
-	if unit := unitMs[name]; unit != 0 {
+	if unit := millisPerUnitByKey[name]; unit != 0 {
 		n := v.(int64)
 		switch {
 		case n < 0:

@@ -7,11 +7,11 @@ import (
 	"strandline/internal/cluster"
 )
 
-// fullReplication is the default replication factor once the cluster is large enough.
-const fullReplication = 3
+// targetReplicationFactor is the default replication factor once the cluster is large enough.
+const targetReplicationFactor = 3
 
-// votersDefault is the entry of SharedDefaults that holds the number of configured voters.
-const votersDefault = "voters"
+// voterCountKey is the entry of SharedDefaults that holds the number of configured voters.
+const voterCountKey = "voters"
 
 // ReplicaLimitDefault is the entry of SharedDefaults that holds how many replicas a broker may host. Older releases preserve
 // the entry without interpreting it. It is not a config key, since each broker has its own value.
@@ -39,7 +39,7 @@ func leaderBalanceEvery(v values) time.Duration {
 // registers them, so they do not depend on which node is the controller.
 func (b *Broker) SharedDefaults() map[string]string {
 	shared := map[string]string{
-		votersDefault: strconv.Itoa(b.ConfiguredVoters()), "log.remote.storage.enable": strconv.FormatBool(b.TierByDefault),
+		voterCountKey: strconv.Itoa(b.ConfiguredVoters()), "log.remote.storage.enable": strconv.FormatBool(b.TierByDefault),
 	}
 	for _, key := range []string{
 		"num.partitions", "default.replication.factor", "offsets.topic.replication.factor", "transaction.state.log.replication.factor",
@@ -78,14 +78,14 @@ func (d TopicDefaults) InternalReplication(topic string) int {
 // brokers have registered.
 func (b *Broker) TopicDefaults(static map[string]string) TopicDefaults {
 	v := values(static)
-	voters, _ := strconv.Atoi(static[votersDefault])
+	voters, _ := strconv.Atoi(static[voterCountKey])
 	d := TopicDefaults{
 		Partitions: v.int32("num.partitions"), offsetsReplication: int(v.int64("offsets.topic.replication.factor")),
 		transactionsReplication: int(v.int64("transaction.state.log.replication.factor")),
 		Voters:                  max(voters, b.ConfiguredVoters()), Tiered: b.TierByDefault,
 		TieredCompacted: v.bool("log.remote.storage.compacted.enable"), Bucket: v.text(defaultWritePathKey) == WritePathBucket,
 	}
-	d.Replication = min(fullReplication, d.Voters)
+	d.Replication = min(targetReplicationFactor, d.Voters)
 	if _, set := static["default.replication.factor"]; set {
 		d.Replication = int(v.int64("default.replication.factor"))
 	}
@@ -97,7 +97,7 @@ func (b *Broker) TopicDefaults(static map[string]string) TopicDefaults {
 
 // DefaultMinISR is min.insync.replicas in a cluster where no level sets it.
 func DefaultMinISR(replicas int) int32 {
-	if replicas >= fullReplication {
+	if replicas >= targetReplicationFactor {
 		return 2
 	}
 	return 1

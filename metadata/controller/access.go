@@ -36,7 +36,7 @@ func (c *Controller) changeAccess(r request.ChangeAccess) (request.Result, error
 	if r.Seed {
 		wanted = append(wanted, access.SeededRow())
 	}
-	rows := effectiveRows(tables, wanted)
+	rows := rowsThatChangeTables(tables, wanted)
 	if len(rows) == 0 {
 		return result, nil
 	}
@@ -52,18 +52,18 @@ func (c *Controller) changeAccess(r request.ChangeAccess) (request.Result, error
 		return nil, request.Refuse(request.ErrUnsupportedFeatureLevel, "%s", why)
 	}
 	version, _ := c.img.Transactions()
-	if err := c.raiseLevel(image.AccessLevel, version); err != nil {
+	if err := c.raiseMetadataLevel(image.AccessLevel, version); err != nil {
 		return nil, err
 	}
 	if r.Restore {
 		c.log.Warn(access.RestoreWarning, "entries", len(rows))
 	}
-	return result, c.propose(slices.Concat(c.img.ExcludeFromRecovery(revoked...), c.decoySeedRecords(after), records))
+	return result, c.propose(slices.Concat(c.img.ExcludeFromRecovery(revoked...), c.scramDecoySeedRecords(after), records))
 }
 
-// effectiveRows returns the last row for each key, omitting rows that change nothing. Rows that revoke
+// rowsThatChangeTables returns the last row for each key, omitting rows that change nothing. Rows that revoke
 // permissions are sorted first, so that a partly applied request never grants unintended access.
-func effectiveRows(tables access.Tables, wanted []access.Row) []access.Row {
+func rowsThatChangeTables(tables access.Tables, wanted []access.Row) []access.Row {
 	last := make(map[string]int, len(wanted))
 	for n, row := range wanted {
 		last[row.Key] = n

@@ -22,7 +22,7 @@ type session struct {
 	condition    cluster.Condition
 	unreached    []cluster.BrokerID
 	reported     time.Time // when the last heartbeat arrived; unlike last, not adjusted for pauses of this node
-	unfitSince   time.Time // since when the broker counts as unfit; see evictUnfitBrokers
+	unfitSince   time.Time // since when the broker counts as unfit; see moveLeadershipOffUnhealthyBrokers
 	replicaLimit int       // 0: none was reported
 }
 
@@ -142,7 +142,7 @@ func (c *Controller) heartbeat(r request.Heartbeat) (request.Result, error) {
 	if !slices.Equal(r.OfflineDirs, b.OfflineDirs) && len(r.OfflineDirs) > 0 {
 		want.OfflineDirs = slices.Clone(r.OfflineDirs)
 	}
-	want.ShuttingDown = s.stopping || b.ShuttingDown && c.conditionOf(b.ID) == cluster.Unhealthy
+	want.ShuttingDown = s.stopping || b.ShuttingDown && c.brokerHealth(b.ID) == cluster.Unhealthy
 	switch {
 	case r.WantFence:
 		want.Fenced = true
@@ -160,7 +160,7 @@ func (c *Controller) heartbeat(r request.Heartbeat) (request.Result, error) {
 func (c *Controller) heartbeatResult(r request.Heartbeat, caughtUp bool) (request.Result, error) {
 	b, _ := c.img.Broker(r.Broker)
 	done := r.WantShutdown && !c.dirty
-	if done && !b.Fenced && c.othersActive(b.ID) {
+	if done && !b.Fenced && c.anyOtherBrokerActive(b.ID) {
 		// The broker stops serving now. Partitions that only it can lead wait for
 		// its return.
 		c.fence(b)
@@ -170,7 +170,7 @@ func (c *Controller) heartbeatResult(r request.Heartbeat, caughtUp bool) (reques
 	return request.HeartbeatResult{CaughtUp: caughtUp, Fenced: b.Fenced, ShouldShutDown: done, Session: c.cfg.Broker.SessionTimeout}, nil
 }
 
-func (c *Controller) othersActive(id cluster.BrokerID) bool {
+func (c *Controller) anyOtherBrokerActive(id cluster.BrokerID) bool {
 	return slices.ContainsFunc(c.img.Brokers(), func(b *image.Broker) bool { return b.ID != id && b.Active() })
 }
 

@@ -11,9 +11,9 @@ import (
 	"strandline/metadata/request"
 )
 
-// withWritePath returns a new topic's config overrides, adding write.path from the broker default
+// configsWithDefaultWritePath returns a new topic's config overrides, adding write.path from the broker default
 // log.write.path. The default is applied only if the topic is allowed to have write.path=bucket.
-func (c *Controller) withWritePath(nt request.NewTopic, internal bool) map[string]string {
+func (c *Controller) configsWithDefaultWritePath(nt request.NewTopic, internal bool) map[string]string {
 	overrides := map[string]string{}
 	if c.defaults().Bucket && c.checkMayUseBucket(nt.Name, internal, nt.NoTier) == nil {
 		overrides[config.WritePathKey] = config.WritePathBucket
@@ -22,20 +22,20 @@ func (c *Controller) withWritePath(nt request.NewTopic, internal bool) map[strin
 	}
 	maps.Copy(overrides, nt.Configs)
 	if value, set := overrides[config.WritePathKey]; set {
-		overrides[config.WritePathKey] = storedValue(config.WritePathKey, value)
+		overrides[config.WritePathKey] = normalizeConfigValue(config.WritePathKey, value)
 	}
 	return overrides
 }
 
-// storedValue normalizes a config value for storage, because brokers compare write.path as a plain string.
-func storedValue(key, value string) string {
+// normalizeConfigValue normalizes a config value for storage, because brokers compare write.path as a plain string.
+func normalizeConfigValue(key, value string) string {
 	if key == config.WritePathKey {
 		return strings.TrimSpace(value)
 	}
 	return value
 }
 
-func usesBucket(overrides map[string]string) bool {
+func hasBucketWritePath(overrides map[string]string) bool {
 	return overrides[config.WritePathKey] == config.WritePathBucket
 }
 
@@ -54,15 +54,15 @@ func (c *Controller) checkMayUseBucket(name string, internal bool, whyNoStore st
 	return nil
 }
 
-// switchWritePath returns the extra records needed when a topic's write.path changes. In a multi-node cluster
+// writePathChangeRecords returns the extra records needed when a topic's write.path changes. In a multi-node cluster
 // they bump every leader epoch, because write.path affects which leaders are advertised to clients (B8).
-func (c *Controller) switchWritePath(t *image.Topic, overrides map[string]string, whyNoStore string) ([]command.Record, error) {
-	if usesBucket(overrides) && !t.Bucket() {
+func (c *Controller) writePathChangeRecords(t *image.Topic, overrides map[string]string, whyNoStore string) ([]command.Record, error) {
+	if hasBucketWritePath(overrides) && !t.Bucket() {
 		if err := c.checkMayUseBucket(t.Name, t.Internal, whyNoStore); err != nil {
 			return nil, err
 		}
 	}
-	if usesBucket(overrides) == t.Bucket() || !c.img.Clustered() {
+	if hasBucketWritePath(overrides) == t.Bucket() || !c.img.Clustered() {
 		return nil, nil
 	}
 	pack := recordPacker{limits: c.limits}
@@ -75,20 +75,20 @@ func (c *Controller) switchWritePath(t *image.Topic, overrides map[string]string
 // raiseLevelForBucketTopics raises the metadata level to image.BucketLevel if any record sets
 // write.path=bucket. If some nodes do not support that level, it returns an error that lists them.
 func (c *Controller) raiseLevelForBucketTopics(records []command.Record) error {
-	if !slices.ContainsFunc(records, makesBucketTopic) {
+	if !slices.ContainsFunc(records, setsBucketWritePath) {
 		return nil
 	}
 	if why := c.img.BucketUnsupportedReason(); why != "" {
 		return request.Refuse(request.ErrUnsupportedFeatureLevel, "%s", why)
 	}
 	version, _ := c.img.Transactions()
-	return c.raiseLevel(image.BucketLevel, version)
+	return c.raiseMetadataLevel(image.BucketLevel, version)
 }
 
-func makesBucketTopic(rec command.Record) bool {
+func setsBucketWritePath(rec command.Record) bool {
 	switch rec := rec.(type) {
 	case command.TopicCreated:
-		return usesBucket(rec.Configs)
+		return hasBucketWritePath(rec.Configs)
 	case command.ConfigsChanged:
 		return rec.Kind == request.TopicResource &&
 			slices.Contains(rec.Changes, command.ConfigChange{Key: config.WritePathKey, Value: config.WritePathBucket})

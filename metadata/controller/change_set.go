@@ -73,7 +73,7 @@ func (p *changeSet) add(d *partitionDraft) {
 	}
 	p.pack.add(d.topic.ID, change)
 	p.changed[cluster.TopicPartition{Topic: d.topic.ID, Partition: d.number}] = &d.Partition
-	p.trackEndedThrottle(d)
+	p.trackFinishedThrottledReassignment(d)
 	if d.uncleanly {
 		p.c.log.Warn("unclean leader election: records that the new leader lacks are lost",
 			"topic", d.topic.Name, "partition", d.number, "leader", d.Leader)

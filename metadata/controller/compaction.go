@@ -15,8 +15,8 @@ func tierCompacted(overrides map[string]string, tieredByDefault bool) bool {
 	return config.EffectiveTopic(config.Layers{Topic: overrides, TieredByDefault: tieredByDefault}).TierCompacted
 }
 
-// compactsInTier reports whether, after rec is applied, its topic is compacted in the object store.
-func (c *Controller) compactsInTier(rec command.Record) bool {
+// recordMakesTopicTierCompacted reports whether, after rec is applied, its topic is compacted in the object store.
+func (c *Controller) recordMakesTopicTierCompacted(rec command.Record) bool {
 	switch rec := rec.(type) {
 	case command.TopicCreated:
 		return tierCompacted(rec.Configs, rec.TieredByDefault)
@@ -57,13 +57,13 @@ func (c *Controller) checkStaysTiered(t *image.Topic, overrides map[string]strin
 	importing, served := false, -1
 	for n := range t.Partitions {
 		tp := cluster.TopicPartition{Topic: t.ID, Partition: int32(n)}
-		remote, err := c.overlayOf(tp)
+		remote, err := c.catalogWithPendingEdits(tp)
 		if err != nil {
 			return err
 		}
 		// If the import replaces earlier remote segments, replicas may already have deleted their local copies.
 		for _, id := range t.Partitions[n].Replicas {
-			if local, known := starts.inSyncStart(tp, t.Partitions[n], id); known && remote.summary.Importing() && local > remote.summary.LogStart {
+			if local, known := starts.startOffsetIfInSync(tp, t.Partitions[n], id); known && remote.summary.Importing() && local > remote.summary.LogStart {
 				return request.Refuse(request.ErrInvalidConfig, "The import of the compacted topic %s cannot be cancelled: broker %d lacks "+
 					"the first records of partition %d, and needs the tier to serve them. Let the import end.", t.Name, id, n)
 			}
@@ -84,9 +84,9 @@ func (c *Controller) checkStaysTiered(t *image.Topic, overrides map[string]strin
 	return nil
 }
 
-// checkDefaultPolicy refuses overrides of a broker, or of all brokers, that would make a
+// checkDefaultCleanupPolicy refuses overrides of a broker, or of all brokers, that would make a
 // tiered topic compacted by default.
-func (c *Controller) checkDefaultPolicy(id cluster.BrokerID, overrides map[string]string) error {
+func (c *Controller) checkDefaultCleanupPolicy(id cluster.BrokerID, overrides map[string]string) error {
 	compacts := func(overrides map[string]string) bool {
 		l := c.configLayers(nil, false)
 		if l.Broker = overrides; id == cluster.NoBroker {

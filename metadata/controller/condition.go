@@ -8,20 +8,20 @@ import (
 	"strandline/metadata/image"
 )
 
-// evictUnfitBrokers treats a broker with a hung disk or broken links like one in controlled
+// moveLeadershipOffUnhealthyBrokers treats a broker with a hung disk or broken links like one in controlled
 // shutdown. The broker leaves every ISR in which another replica can lead, and stays
 // unfenced for its other partitions. Its first healthy heartbeat ends that.
 //
 // Moving partitions helps only if another broker is better off. The waits let the
 // reports of a fault that has hit all brokers, or has just ended, arrive first.
-func (c *Controller) evictUnfitBrokers() {
+func (c *Controller) moveLeadershipOffUnhealthyBrokers() {
 	timeout := c.cfg.Broker.SessionTimeout
 	for _, b := range c.img.Brokers() {
 		s := c.sessions[b.ID]
 		if s == nil {
 			continue
 		}
-		if !b.Active() || c.conditionOf(b.ID) != cluster.Unhealthy || c.bestConditionExcept(b.ID) == cluster.Unhealthy ||
+		if !b.Active() || c.brokerHealth(b.ID) != cluster.Unhealthy || c.bestHealthOfOtherBrokers(b.ID) == cluster.Unhealthy ||
 			s.condition != cluster.Unhealthy && !c.hasRecentHeartbeat(b) { // expireSessions deals with a silent broker
 			s.unfitSince = time.Time{}
 			continue
@@ -33,7 +33,7 @@ func (c *Controller) evictUnfitBrokers() {
 		if s.condition != cluster.Unhealthy {
 			wait, reason = timeout/2, "most other brokers cannot connect to its inter-broker listener"
 		}
-		if c.bestConditionExcept(b.ID) == cluster.Degraded {
+		if c.bestHealthOfOtherBrokers(b.ID) == cluster.Degraded {
 			wait = timeout
 		}
 		if c.now.Sub(s.unfitSince) >= wait {
@@ -45,9 +45,9 @@ func (c *Controller) evictUnfitBrokers() {
 	}
 }
 
-// conditionOf returns the health that a broker with a session has reported, or Unhealthy if most other
+// brokerHealth returns the health that a broker with a session has reported, or Unhealthy if most other
 // brokers cannot reach it. One broker's complaint is not enough, since the fault may be its own.
-func (c *Controller) conditionOf(id cluster.BrokerID) cluster.Condition {
+func (c *Controller) brokerHealth(id cluster.BrokerID) cluster.Condition {
 	others, cutOff := 0, 0
 	for _, b := range c.img.Brokers() {
 		if b.ID != id && c.hasRecentHeartbeat(b) {
@@ -63,12 +63,12 @@ func (c *Controller) conditionOf(id cluster.BrokerID) cluster.Condition {
 	return c.sessions[id].condition
 }
 
-// bestConditionExcept returns the best condition among the other active brokers.
-func (c *Controller) bestConditionExcept(id cluster.BrokerID) cluster.Condition {
+// bestHealthOfOtherBrokers returns the best condition among the other active brokers.
+func (c *Controller) bestHealthOfOtherBrokers(id cluster.BrokerID) cluster.Condition {
 	best := cluster.Unhealthy
 	for _, b := range c.img.Brokers() {
 		if b.ID != id && b.Active() && c.hasRecentHeartbeat(b) {
-			best = min(best, c.conditionOf(b.ID))
+			best = min(best, c.brokerHealth(b.ID))
 		}
 	}
 	return best

@@ -126,11 +126,11 @@ func (c *Controller) alterTopic(a request.AlterConfig) ([]command.Record, error)
 	if err := checkTierIsOn(a.NoTier, c.configLayers(after, t.TieredByDefault), t.Tiered); err != nil {
 		return nil, err
 	}
-	switches, err := c.switchTier(t, after, a.LocalStarts)
+	switches, err := c.tieringChangeRecords(t, after, a.LocalStarts)
 	if err != nil {
 		return nil, err
 	}
-	epochs, err := c.switchWritePath(t, after, a.NoTier)
+	epochs, err := c.writePathChangeRecords(t, after, a.NoTier)
 	if err != nil {
 		return nil, err
 	}
@@ -237,7 +237,7 @@ func (c *Controller) alterBroker(a request.AlterConfig) ([]command.Record, error
 	if len(diff) == 0 {
 		return nil, nil
 	}
-	if err := c.checkDefaultPolicy(id, after); err != nil {
+	if err := c.checkDefaultCleanupPolicy(id, after); err != nil {
 		return nil, err
 	}
 	rec := command.ConfigsChanged{Kind: a.Kind, Broker: id, Changes: diff}
@@ -292,7 +292,7 @@ func applyConfigOps(
 	for _, op := range a.Ops {
 		switch op.Op {
 		case request.ConfigSet:
-			after[op.Key] = storedValue(op.Key, op.Value)
+			after[op.Key] = normalizeConfigValue(op.Key, op.Value)
 		case request.ConfigDelete:
 			delete(after, op.Key)
 		case request.ConfigAppend, request.ConfigSubtract:

@@ -117,7 +117,7 @@ func (c *Controller) Start(img *image.Image, epoch cluster.ControllerEpoch, now 
 	c.img, c.inflight, c.partitions = img, nil, map[cluster.TopicPartition]*catalogOverlay{}
 	c.sessions, c.lastTick, c.suspectAt, c.dirty = map[cluster.BrokerID]*session{}, now, time.Time{}, true
 	c.balanced, c.joining, c.stranded = now, map[cluster.BrokerID]time.Time{}, 0
-	c.mover = moverState{down: map[cluster.BrokerID]outage{}, recovered: now}
+	c.mover = moverState{down: map[cluster.BrokerID]brokerOutage{}, recovered: now}
 	records := []command.Record{command.ControllerStarted{Node: c.cfg.Node}}
 	if img.ClusterID() == "" {
 		records = append(records, command.ClusterCreated{ClusterID: c.cfg.ClusterID})
@@ -131,7 +131,7 @@ func (c *Controller) Start(img *image.Image, epoch cluster.ControllerEpoch, now 
 			c.sessions[b.ID] = &session{epoch: b.Epoch, last: now}
 		}
 	}
-	records = append(records, c.decoySeedRecords(img.Access())...) // an earlier release stored users without a seed
+	records = append(records, c.scramDecoySeedRecords(img.Access())...) // an earlier release stored users without a seed
 	c.sequence = 0
 	_ = c.appendCommand(0, records) // an older epoch than the image's is refused when it is applied, and logged here
 	c.reconcile()
@@ -264,7 +264,7 @@ func (c *Controller) Handle(req request.Request, now time.Time) Output {
 	case request.NoteSchemaID:
 		return c.endCallWith(nil, c.propose(c.img.LastSchemaIDRecords(r.ID)))
 	case request.RaiseCounters:
-		return c.endCallWith(nil, c.raiseCounters(r))
+		return c.endCallWith(nil, c.raiseLeaderEpochsAndProducerID(r))
 	case request.RestoreSegments:
 		return c.endCallWith(nil, c.restoreSegments(r))
 	case request.PublishSegments:
@@ -283,7 +283,7 @@ func (c *Controller) Tick(now time.Time) Output {
 	}
 	c.beginCall(now)
 	c.expireSessions()
-	c.evictUnfitBrokers()
+	c.moveLeadershipOffUnhealthyBrokers()
 	c.reconcile()
 	c.balanceLeaders()
 	c.moveReplicas()
@@ -350,7 +350,7 @@ func (c *Controller) propose(records []command.Record) error {
 
 func (c *Controller) appendCommand(sequence uint64, records []command.Record) error {
 	cmd := command.Command{
-		Level: c.levelFor(records), ControllerEpoch: c.epoch, Sequence: sequence, TimeMs: c.wall.UnixMilli(), Records: records,
+		Level: c.metadataLevelForRecords(records), ControllerEpoch: c.epoch, Sequence: sequence, TimeMs: c.wall.UnixMilli(), Records: records,
 	}
 	img, _, err := c.img.Apply(image.Position{}, cmd)
 	if err != nil {

@@ -6,9 +6,9 @@ import (
 	"strandline/metadata/image"
 )
 
-// decoySeedRecords returns the record that stores the seed of the decoy SCRAM credentials for
+// scramDecoySeedRecords returns the record that stores the seed of the decoy SCRAM credentials for
 // unknown users, if the tables have users and the cluster has no seed yet.
-func (c *Controller) decoySeedRecords(tables access.Tables) []command.Record {
+func (c *Controller) scramDecoySeedRecords(tables access.Tables) []command.Record {
 	if tables.Credentials.Len() == 0 || c.img.DecoySeed() != "" {
 		return nil
 	}

@@ -87,7 +87,7 @@ func (c *Controller) recordLostReplicas(b *image.Broker, next request.RegisterBr
 				continue
 			}
 			d := set.newDraft(t, int32(n))
-			switch dir := d.syncedDir(b.ID); {
+			switch dir := d.lastInSyncDir(b.ID); {
 			case unknown:
 				d.markDiskReplaced(b.ID)
 			case dir.IsZero() || slices.Contains(next.LogDirs, dir):

@@ -67,8 +67,8 @@ func (d *partitionDraft) shuttingDown(id cluster.BrokerID) bool {
 	return b != nil && !b.Fenced && b.ShuttingDown && !d.offline(b)
 }
 
-// syncedDir returns the directory that a replica had when it was last in the ISR.
-func (d *partitionDraft) syncedDir(id cluster.BrokerID) cluster.DirectoryID {
+// lastInSyncDir returns the directory that a replica had when it was last in the ISR.
+func (d *partitionDraft) lastInSyncDir(id cluster.BrokerID) cluster.DirectoryID {
 	for _, c := range d.OutOfSync {
 		if c.Broker == id {
 			return c.Dir
@@ -91,7 +91,7 @@ func (d *partitionDraft) diskReplaced(id cluster.BrokerID) bool {
 		return false
 	}
 	dir := d.Dir(id)
-	return dir != d.syncedDir(id) || !dir.IsZero() && !slices.Contains(b.LogDirs, dir)
+	return dir != d.lastInSyncDir(id) || !dir.IsZero() && !slices.Contains(b.LogDirs, dir)
 }
 
 // mayHaveLostRecords reports whether a replica may have lost records since it was in sync.
@@ -122,12 +122,12 @@ func (d *partitionDraft) replicasByRecency() []cluster.BrokerID {
 	return filter(append(without(all, d.emptied), d.emptied...), d.isReplica)
 }
 
-// recordDirs records the log directory of each replica that has left the ISR. For a replica that is in
+// recordOutOfSyncReplicaDirs records the log directory of each replica that has left the ISR. For a replica that is in
 // sync on a new disk, it clears the old directory id, because the old disk may come back.
-func (d *partitionDraft) recordDirs() {
+func (d *partitionDraft) recordOutOfSyncReplicaDirs() {
 	var copies []command.Copy
 	for _, id := range d.outOfSync() {
-		copies = append(copies, command.Copy{Broker: id, Dir: d.syncedDir(id)})
+		copies = append(copies, command.Copy{Broker: id, Dir: d.lastInSyncDir(id)})
 	}
 	d.OutOfSync = copies
 	for _, id := range d.ISR {

@@ -38,7 +38,7 @@ func (d *partitionDraft) applyElectionRules() {
 	}
 	if d.set.clustered {
 		d.MinISR = int32(need)
-		d.recordDirs()
+		d.recordOutOfSyncReplicaDirs()
 	}
 }
 

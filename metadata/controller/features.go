@@ -35,11 +35,11 @@ func (c *Controller) updateFeatures(r request.UpdateFeatures) error {
 	if err := c.propose(records); err != nil {
 		return err
 	}
-	return c.raiseLevel(level, version)
+	return c.raiseMetadataLevel(level, version)
 }
 
-// raiseLevel raises the metadata level to TransactionsLevel or higher. Releases without that level can then no longer run.
-func (c *Controller) raiseLevel(level, transactionVersion cluster.FeatureLevel) error {
+// raiseMetadataLevel raises the metadata level to TransactionsLevel or higher. Releases without that level can then no longer run.
+func (c *Controller) raiseMetadataLevel(level, transactionVersion cluster.FeatureLevel) error {
 	if level <= c.img.Level() {
 		return nil
 	}
@@ -60,9 +60,9 @@ func (c *Controller) raiseLevel(level, transactionVersion cluster.FeatureLevel) 
 	return nil
 }
 
-// raiseTierLevel raises the metadata level to image.CompactionLevel or image.RepairLevel. If some
+// raiseMetadataLevelForTiering raises the metadata level to image.CompactionLevel or image.RepairLevel. If some
 // nodes do not support the level, it returns an error that lists them.
-func (c *Controller) raiseTierLevel(level cluster.FeatureLevel) error {
+func (c *Controller) raiseMetadataLevelForTiering(level cluster.FeatureLevel) error {
 	why := c.img.CompactionUnsupportedReason()
 	if level == image.RepairLevel {
 		why = c.img.RepairUnsupportedReason()
@@ -71,7 +71,7 @@ func (c *Controller) raiseTierLevel(level cluster.FeatureLevel) error {
 		return request.Refuse(request.ErrUnsupportedFeatureLevel, "%s", why)
 	}
 	version, _ := c.img.Transactions()
-	return c.raiseLevel(level, version)
+	return c.raiseMetadataLevel(level, version)
 }
 
 // featureUpdateRefusal returns why a feature level cannot be finalised, or "" if it can.
@@ -86,7 +86,7 @@ func (c *Controller) featureUpdateRefusal(u request.FeatureUpdate, now cluster.F
 		return fmt.Sprintf("Local controller %d %s", c.cfg.Node, why)
 	}
 	if u.Name == image.VersionFeature {
-		return c.levelRefusal(u.Level, now)
+		return c.metadataLevelRefusalReason(u.Level, now)
 	}
 	if why := c.img.TransactionsUnsupportedReason(); why != "" && u.Name == image.TransactionFeature {
 		return why
@@ -108,9 +108,9 @@ func (c *Controller) featureUpdateRefusal(u request.FeatureUpdate, now cluster.F
 	return ""
 }
 
-// levelRefusal returns why the metadata level cannot change to want, or "" if it can. image.ClusterLevel can be
+// metadataLevelRefusalReason returns why the metadata level cannot change to want, or "" if it can. image.ClusterLevel can be
 // set only by a node's join, because the directories must first be converted to the cluster format.
-func (c *Controller) levelRefusal(want, now cluster.FeatureLevel) string {
+func (c *Controller) metadataLevelRefusalReason(want, now cluster.FeatureLevel) string {
 	switch {
 	case want < now:
 		return "The metadata level cannot be lowered."

@@ -38,7 +38,7 @@ func (d *partitionDraft) electOnRequest(kind request.ElectionKind, e request.Ele
 	case d.topic.Hold == cluster.HoldOffline:
 		return request.Refuse(request.ErrNoEligibleLeader, "The topic is being recovered. Run `strandline tier recover --execute` to finish that.")
 	case kind == request.ElectNamed:
-		return d.electNamed(e)
+		return d.electRequestedReplica(e)
 	case kind == request.ElectPreferred && !d.electPreferred():
 		return request.Refuse(request.ErrPreferredUnavailable, "The preferred leader was not available.")
 	case kind == request.ElectUnclean && !d.electUnclean():
@@ -47,7 +47,7 @@ func (d *partitionDraft) electOnRequest(kind request.ElectionKind, e request.Ele
 	return nil
 }
 
-func (d *partitionDraft) electNamed(e request.Election) error {
+func (d *partitionDraft) electRequestedReplica(e request.Election) error {
 	if !d.isReplica(e.Leader) || !d.available(e.Leader) {
 		return request.Refuse(request.ErrNoEligibleLeader, "Broker %d has no running replica of the partition.", e.Leader)
 	}

@@ -80,7 +80,7 @@ func (c *Controller) setMovement(m request.Movement, changes []command.Record) e
 			return request.Refuse(request.ErrUnsupportedFeatureLevel, "%s", why)
 		}
 		version, _ := c.img.Transactions()
-		if err := c.raiseLevel(image.MovementLevel, version); err != nil {
+		if err := c.raiseMetadataLevel(image.MovementLevel, version); err != nil {
 			return err
 		}
 	}

@@ -26,12 +26,12 @@ type moverState struct {
 	plan        *Plan // nil if a new plan is needed
 	pendingPlan *Plan // the plan that is being computed, if any
 	sizes       request.Sizes
-	down        map[cluster.BrokerID]outage
+	down        map[cluster.BrokerID]brokerOutage
 	// recovered is when a broker last came back.
 	recovered time.Time
 }
 
-type outage struct {
+type brokerOutage struct {
 	since time.Time
 	// accepted says that an operator changed a rebalance or drain during the outage, so moves do not wait for it.
 	accepted bool
@@ -62,7 +62,7 @@ type Plan struct {
 func (v *moverState) discardPlan(sizes request.Sizes) {
 	v.plan, v.pendingPlan, v.sizes = nil, nil, sizes
 	for id, o := range v.down {
-		v.down[id] = outage{since: o.since, accepted: true}
+		v.down[id] = brokerOutage{since: o.since, accepted: true}
 	}
 }
 
@@ -89,7 +89,7 @@ func (c *Controller) trackOutages() {
 	}
 	for _, b := range c.img.Brokers() {
 		if _, known := v.down[b.ID]; !known && !b.Active() {
-			v.down[b.ID] = outage{since: c.now}
+			v.down[b.ID] = brokerOutage{since: c.now}
 		}
 	}
 }
@@ -105,8 +105,8 @@ func (c *Controller) leavingBrokers(auto config.AutoRebalance) []cluster.BrokerI
 	return union(c.img.Movement().Drained, gone)
 }
 
-// isExpectedBack reports whether a broker is down and moves still wait for its return.
-func (c *Controller) isExpectedBack(id cluster.BrokerID) bool {
+// isWaitingForDownBroker reports whether a broker is down and moves still wait for its return.
+func (c *Controller) isWaitingForDownBroker(id cluster.BrokerID) bool {
 	o, down := c.mover.down[id]
 	return down && !o.accepted && c.now.Sub(o.since) < downBrokerTimeout
 }
@@ -114,7 +114,7 @@ func (c *Controller) isExpectedBack(id cluster.BrokerID) bool {
 // brokerBlockingRebalance finds a broker that a rebalance waits for before it plans again.
 func (c *Controller) brokerBlockingRebalance(leaving []cluster.BrokerID) (cluster.BrokerID, bool) {
 	for _, b := range c.img.Brokers() {
-		if c.isExpectedBack(b.ID) && !slices.Contains(leaving, b.ID) {
+		if c.isWaitingForDownBroker(b.ID) && !slices.Contains(leaving, b.ID) {
 			return b.ID, true
 		}
 	}

@@ -10,18 +10,18 @@ import (
 )
 
 const (
-	// copiesPerBrokerMax bounds the partitions that one broker copies at a time.
-	copiesPerBrokerMax = 4
+	// maxConcurrentCopiesPerBroker bounds the partitions that one broker copies at a time.
+	maxConcurrentCopiesPerBroker = 4
 	// A partition below smallPartitionBytes counts as 1/smallPartitionsPerCopy of a copy. Its
 	// move takes a few round trips and hardly any bandwidth.
 	smallPartitionBytes    = 1 << 20
 	smallPartitionsPerCopy = 64
 	// runningMovesMax bounds all running moves, those that wait included.
 	runningMovesMax = 256
-	// stepMovesMax bounds the planned moves that one step looks at, and stepBytesMax its
+	// maxMovesExaminedPerTick bounds the planned moves that one step looks at, and maxMoveRecordBytesPerTick its
 	// changes, so that they fit one command.
-	stepMovesMax = 2000
-	stepBytesMax = command.RecordsMaxBytes / 4
+	maxMovesExaminedPerTick   = 2000
+	maxMoveRecordBytesPerTick = command.RecordsMaxBytes / 4
 )
 
 // moveStep is the work of one tick on the controller's moves. Its slices are shared with the
@@ -42,7 +42,7 @@ func (s *moveStep) changeSet() *changeSet {
 	return s.set
 }
 
-func (s *moveStep) full() bool { return s.set != nil && s.set.pack.bytes >= stepBytesMax }
+func (s *moveStep) full() bool { return s.set != nil && s.set.pack.bytes >= maxMoveRecordBytesPerTick }
 
 func (s *moveStep) propose() {
 	var changes []command.Record
@@ -64,17 +64,17 @@ func (s *moveStep) pruneRunningMoves() {
 		}
 		t, _ := s.c.img.TopicByID(move.Partition.Topic)
 		d := s.changeSet().newDraft(t, move.Partition.Partition)
-		if (!s.stillWanted(d) || s.cannotComplete(d)) && !s.full() && d.cancelMove(move.From) {
+		if (!s.isMoveStillNeeded(d) || s.cannotComplete(d)) && !s.full() && d.cancelMove(move.From) {
 			s.changeSet().add(d)
 			continue
 		}
 		running = append(running, move)
-		s.countCopies(d)
+		s.countRunningReplicaCopies(d)
 	}
 	s.Moving = running
 }
 
-func (s *moveStep) countCopies(d *partitionDraft) {
+func (s *moveStep) countRunningReplicaCopies(d *partitionDraft) {
 	if d.Leader != cluster.NoBroker {
 		for _, id := range without(d.Adding, d.ISR) {
 			s.copying[id] += s.copyWeight(cluster.TopicPartition{Topic: d.topic.ID, Partition: d.number})
@@ -90,9 +90,9 @@ func (s *moveStep) copyWeight(tp cluster.TopicPartition) int {
 	return smallPartitionsPerCopy
 }
 
-// stillWanted reports whether a running move is still needed by a rebalance or drain. A new controller cannot
+// isMoveStillNeeded reports whether a running move is still needed by a rebalance or drain. A new controller cannot
 // tell how long a broker has been down, so it keeps the moves that replace that broker's replicas.
-func (s *moveStep) stillWanted(d *partitionDraft) bool {
+func (s *moveStep) isMoveStillNeeded(d *partitionDraft) bool {
 	return s.Rebalancing || slices.ContainsFunc(d.Removing, func(id cluster.BrokerID) bool {
 		return slices.Contains(s.leaving, id) || s.replacing && !d.available(id)
 	})
@@ -101,7 +101,7 @@ func (s *moveStep) stillWanted(d *partitionDraft) bool {
 // cannotComplete reports whether a move's target broker stays down or is leaving, or its directory has failed.
 func (s *moveStep) cannotComplete(d *partitionDraft) bool {
 	return slices.ContainsFunc(d.Adding, func(id cluster.BrokerID) bool {
-		return slices.Contains(s.leaving, id) || !d.available(id) && !s.c.isExpectedBack(id)
+		return slices.Contains(s.leaving, id) || !d.available(id) && !s.c.isWaitingForDownBroker(id)
 	})
 }
 
@@ -117,7 +117,7 @@ func (d *partitionDraft) cancelMove(from []cluster.BrokerID) bool {
 
 // startMoves starts planned moves within the concurrency limits, and returns those that must wait.
 func (s *moveStep) startMoves(planned []placement.Move) []placement.Move {
-	head := planned[:min(len(planned), stepMovesMax)]
+	head := planned[:min(len(planned), maxMovesExaminedPerTick)]
 	var waiting []placement.Move
 	for _, move := range head {
 		if !s.tryStartMove(move) {
@@ -133,7 +133,7 @@ func (s *moveStep) startMoves(planned []placement.Move) []placement.Move {
 func (s *moveStep) tryStartMove(move placement.Move) bool {
 	busy := func(id cluster.BrokerID) bool {
 		b, _ := s.c.img.Broker(id)
-		return s.copying[id] >= copiesPerBrokerMax*smallPartitionsPerCopy || !s.c.img.TakesReplicas(id) || !b.Active() || slices.Contains(s.leaving, id)
+		return s.copying[id] >= maxConcurrentCopiesPerBroker*smallPartitionsPerCopy || !s.c.img.TakesReplicas(id) || !b.Active() || slices.Contains(s.leaving, id)
 	}
 	if s.full() || slices.ContainsFunc(move.Added(), busy) {
 		return false
@@ -158,7 +158,7 @@ func (s *moveStep) tryStartMove(move placement.Move) bool {
 	s.changeSet().add(d)
 	if d.Reassigning() {
 		s.Moving = append(slices.Clip(s.Moving), entry)
-		s.countCopies(d)
+		s.countRunningReplicaCopies(d)
 	}
 	return true
 }

@@ -101,7 +101,7 @@ func TestSmallPartitionsMoveManyAtATime(t *testing.T) {
 	}
 	f.must(request.Drain{Broker: 1, Sizes: sizes})
 	f.wait(2 * time.Second)
-	require.Len(t, f.status().Moving, copiesPerBrokerMax)
+	require.Len(t, f.status().Moving, maxConcurrentCopiesPerBroker)
 }
 
 func TestNewControllerAsksForSizesUntilItHasThem(t *testing.T) {
@@ -109,7 +109,7 @@ func TestNewControllerAsksForSizesUntilItHasThem(t *testing.T) {
 	f.must(request.Drain{Broker: 1, Sizes: request.Sizes{}})
 	f.newController()
 	f.wait(2 * time.Second)
-	require.Len(t, f.status().Moving, copiesPerBrokerMax)
+	require.Len(t, f.status().Moving, maxConcurrentCopiesPerBroker)
 
 	f.sizes = request.Sizes{}
 	f.wait(sizesRetryInterval)
@@ -124,8 +124,8 @@ func TestRebalance(t *testing.T) {
 	f.must(request.Rebalance{Rate: 1000})
 	f.wait(2 * time.Second)
 	s := f.status()
-	require.Len(t, s.Moving, copiesPerBrokerMax)
-	require.GreaterOrEqual(t, len(s.Pending), 18-copiesPerBrokerMax)
+	require.Len(t, s.Moving, maxConcurrentCopiesPerBroker)
+	require.GreaterOrEqual(t, len(s.Pending), 18-maxConcurrentCopiesPerBroker)
 	rate, limited := f.img.MoveRate(s.Moving[0].Partition)
 	require.True(t, limited)
 	require.EqualValues(t, 1000, rate)
@@ -169,7 +169,7 @@ func TestMovesAreTakenBack(t *testing.T) {
 		f.must(request.Reassign{Partitions: []request.Reassignment{{Topic: "t", Replicas: ids{1, 2, 4}}}})
 		f.must(request.Rebalance{})
 		f.wait(2 * time.Second)
-		require.Len(t, f.status().Moving, copiesPerBrokerMax, name)
+		require.Len(t, f.status().Moving, maxConcurrentCopiesPerBroker, name)
 		stop(f)
 		f.wait(downBrokerTimeout + 3*time.Second)
 		require.False(t, f.status().Rebalancing, name)

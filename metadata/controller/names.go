@@ -38,9 +38,9 @@ func ValidateTopicName(name string) error {
 	return nil
 }
 
-// collisionVariantsMax bounds the '.' and '_' variants of a topic name that are looked up
+// maxTopicNameVariantLookups bounds the '.' and '_' variants of a topic name that are looked up
 // one by one. Beyond it, all topics are scanned.
-const collisionVariantsMax = 1 << 8
+const maxTopicNameVariantLookups = 1 << 8
 
 // findCollidingTopic finds a topic whose name differs from name only in '.' and '_':
 // metric names cannot tell the two apart.
@@ -54,7 +54,7 @@ func findCollidingTopic(img *image.Image, name string) (string, bool) {
 	if len(at) == 0 {
 		return "", false
 	}
-	if len(at) > 8 || 1<<len(at) > max(collisionVariantsMax, img.TopicCount()) {
+	if len(at) > 8 || 1<<len(at) > max(maxTopicNameVariantLookups, img.TopicCount()) {
 		unified := strings.ReplaceAll(name, ".", "_")
 		for t := range img.Topics() {
 			if t.Name != name && strings.ReplaceAll(t.Name, ".", "_") == unified {

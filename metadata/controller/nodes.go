@@ -39,8 +39,8 @@ func (c *Controller) registerNode(n request.Node) error {
 	return nil
 }
 
-// levelFor returns the metadata level at which to encode the records: the level that they set, or else the current one.
-func (c *Controller) levelFor(records []command.Record) cluster.FeatureLevel {
+// metadataLevelForRecords returns the metadata level at which to encode the records: the level that they set, or else the current one.
+func (c *Controller) metadataLevelForRecords(records []command.Record) cluster.FeatureLevel {
 	level := c.img.Level()
 	for _, r := range records {
 		if f, ok := r.(command.FeatureSet); ok && f.Name == image.VersionFeature {

@@ -9,8 +9,8 @@ import (
 	"strandline/metadata/request"
 )
 
-// trackEndedThrottle remembers a topic with reassignment.throttled.rate if the draft ends a reassignment.
-func (p *changeSet) trackEndedThrottle(d *partitionDraft) {
+// trackFinishedThrottledReassignment remembers a topic with reassignment.throttled.rate if the draft ends a reassignment.
+func (p *changeSet) trackFinishedThrottledReassignment(d *partitionDraft) {
 	ended := !d.Reassigning() && (d.old.Reassigning() || !slices.Equal(d.Replicas, d.old.Replicas))
 	if ended && d.topic.Configs[config.ReassignmentRateKey] != "" && !slices.Contains(p.throttledTopics, d.topic) {
 		p.throttledTopics = append(p.throttledTopics, d.topic)

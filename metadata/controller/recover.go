@@ -17,7 +17,7 @@ func (c *Controller) raiseLevelForRecovery() error {
 		return request.Refuse(request.ErrUnsupportedFeatureLevel, "%s", why)
 	}
 	version, _ := c.img.Transactions()
-	return c.raiseLevel(image.RecoveryLevel, version)
+	return c.raiseMetadataLevel(image.RecoveryLevel, version)
 }
 
 func (c *Controller) markRecovery(r request.MarkRecovery) error {

@@ -15,7 +15,7 @@ import (
 func (c *Controller) restoreTopics(r request.RestoreTopics) error {
 	transactional := slices.ContainsFunc(r.Topics, func(t request.RestoredTopic) bool { return t.Name == cluster.TransactionsTopic })
 	if version, started := c.img.Transactions(); transactional && !started && c.img.TransactionsUnsupportedReason() == "" {
-		if err := c.raiseLevel(image.TransactionsLevel, version); err != nil {
+		if err := c.raiseMetadataLevel(image.TransactionsLevel, version); err != nil {
 			return err
 		}
 	}
@@ -51,7 +51,7 @@ func (c *Controller) restoreTopics(r request.RestoreTopics) error {
 	return c.proposeTopics(records)
 }
 
-func (c *Controller) raiseCounters(r request.RaiseCounters) error {
+func (c *Controller) raiseLeaderEpochsAndProducerID(r request.RaiseCounters) error {
 	pack := recordPacker{limits: c.limits}
 	for t := range c.img.Topics() {
 		for n, p := range t.Partitions {
@@ -74,7 +74,7 @@ func (c *Controller) restoreSegments(r request.RestoreSegments) error {
 		return request.Refuse(request.ErrUnknownTopicID, "partition %s is not known", r.Partition)
 	}
 	if r.Generation > 0 || t.Hold == cluster.HoldOffline || slices.ContainsFunc(r.Segments, func(s request.RestoredSegment) bool { return s.Object.FormatVersion > 1 }) {
-		return c.restoreCompacted(r, p.LeaderEpoch)
+		return c.restoreCompactedSegments(r, p.LeaderEpoch)
 	}
 	_, committed, err := c.cfg.Catalog.Partition(r.Partition)
 	if err != nil {
@@ -103,9 +103,9 @@ func (c *Controller) restoreSegments(r request.RestoreSegments) error {
 	return nil
 }
 
-// restoreCompacted restores the remote segments of a compacted partition, using records that need metadata level 4.
-func (c *Controller) restoreCompacted(r request.RestoreSegments, epoch cluster.LeaderEpoch) error {
-	remote, err := c.overlayOf(r.Partition)
+// restoreCompactedSegments restores the remote segments of a compacted partition, using records that need metadata level 4.
+func (c *Controller) restoreCompactedSegments(r request.RestoreSegments, epoch cluster.LeaderEpoch) error {
+	remote, err := c.catalogWithPendingEdits(r.Partition)
 	if err != nil {
 		return err
 	}
@@ -113,7 +113,7 @@ func (c *Controller) restoreCompacted(r request.RestoreSegments, epoch cluster.L
 	if len(r.Segments) > 0 {
 		reset.Base = r.Segments[0].Base
 	}
-	events, err := retirementEvents(reset, remote, r.Replaced)
+	events, err := eventsToRetireObjects(reset, remote, r.Replaced)
 	if err != nil {
 		return err
 	}
@@ -125,10 +125,10 @@ func (c *Controller) restoreCompacted(r request.RestoreSegments, epoch cluster.L
 	return err
 }
 
-// retirementEvents returns the events that add objects to the catalog so that the following reset retires
+// eventsToRetireObjects returns the events that add objects to the catalog so that the following reset retires
 // them. No event adds a dead segment, so each object becomes live first, with a made-up range that
 // continues the tier. The topic is offline meanwhile, and a repeated request still ends with the reset.
-func retirementEvents(reset catalog.ResetEvent, remote *catalogOverlay, objects []request.RestoredSegment) (events []catalog.Event, _ error) {
+func eventsToRetireObjects(reset catalog.ResetEvent, remote *catalogOverlay, objects []request.RestoredSegment) (events []catalog.Event, _ error) {
 	sum := remote.summary
 	if reset.Generation <= sum.Generation || sum.Importing() {
 		return nil, nil

@@ -27,7 +27,7 @@ func (c *Controller) handleSegmentRequest(req request.Request) (request.Result, 
 		return nil, fmt.Errorf("request %T is not known to the controller", req)
 	}
 	if t, _, ok := c.img.Partition(tp); ok {
-		if err := checkTopicAllows(t, ev); err != nil {
+		if err := checkTopicAllowsSegmentEvent(t, ev); err != nil {
 			return nil, err
 		}
 	}
@@ -47,8 +47,8 @@ func (c *Controller) publishSegments(r request.PublishSegments) error {
 	return nil
 }
 
-// checkTopicAllows refuses an event that the topic's configuration rules out.
-func checkTopicAllows(t *image.Topic, ev catalog.Event) error {
+// checkTopicAllowsSegmentEvent refuses an event that the topic's configuration rules out.
+func checkTopicAllowsSegmentEvent(t *image.Topic, ev catalog.Event) error {
 	var tiered, compacted bool
 	switch ev := ev.(type) {
 	case catalog.StartedEvent, catalog.ImportEvent:
@@ -83,7 +83,7 @@ func (c *Controller) proposeSegmentEvents(tp cluster.TopicPartition, events ...c
 		}
 		ctx.Deleted = true
 	}
-	o, err := c.overlayOf(tp)
+	o, err := c.catalogWithPendingEdits(tp)
 	if err != nil {
 		return catalog.Summary{}, err
 	}
@@ -93,7 +93,7 @@ func (c *Controller) proposeSegmentEvents(tp cluster.TopicPartition, events ...c
 		edit, err := catalog.Apply(ctx, o.summary, o.reader, ev)
 		record := command.SegmentChanged{Partition: tp, Event: ev}
 		if err == nil && edit.Changed && command.LevelOf(record) > c.img.Level() {
-			err = c.raiseTierLevel(command.LevelOf(record))
+			err = c.raiseMetadataLevelForTiering(command.LevelOf(record))
 		}
 		if refusal = err; err != nil {
 			break
@@ -113,7 +113,7 @@ func (c *Controller) proposeSegmentEvents(tp cluster.TopicPartition, events ...c
 	return o.summary, refusal
 }
 
-func (c *Controller) overlayOf(tp cluster.TopicPartition) (*catalogOverlay, error) {
+func (c *Controller) catalogWithPendingEdits(tp cluster.TopicPartition) (*catalogOverlay, error) {
 	if o, known := c.partitions[tp]; known {
 		return o, nil
 	}
@@ -130,8 +130,8 @@ func (c *Controller) proposeTopics(records []command.Record) error {
 	if err := c.raiseLevelForBucketTopics(records); err != nil {
 		return err
 	}
-	if c.img.Level() < image.CompactionLevel && slices.ContainsFunc(records, c.compactsInTier) {
-		if err := c.raiseTierLevel(image.CompactionLevel); err != nil {
+	if c.img.Level() < image.CompactionLevel && slices.ContainsFunc(records, c.recordMakesTopicTierCompacted) {
+		if err := c.raiseMetadataLevelForTiering(image.CompactionLevel); err != nil {
 			return err
 		}
 	}

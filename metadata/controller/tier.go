@@ -19,8 +19,8 @@ func checkTierIsOn(whyOff string, l config.Layers, wasTiered bool) error {
 	return request.Refuse(request.ErrInvalidConfig, "remote.storage.enable cannot be true: %s.", whyOff)
 }
 
-// switchTier returns the catalog records to propose before a config change that enables or disables a topic's tiering.
-func (c *Controller) switchTier(t *image.Topic, overrides map[string]string, starts localStarts) ([]command.Record, error) {
+// tieringChangeRecords returns the catalog records to propose before a config change that enables or disables a topic's tiering.
+func (c *Controller) tieringChangeRecords(t *image.Topic, overrides map[string]string, starts localStarts) ([]command.Record, error) {
 	was, now := c.settings(t.Configs, t), c.settings(overrides, t)
 	imports := !was.Tiered && now.Tiered && (was.CleanupPolicy.Compact() || now.CleanupPolicy.Compact())
 	if imports || now.TierCompacted {
@@ -29,7 +29,7 @@ func (c *Controller) switchTier(t *image.Topic, overrides map[string]string, sta
 		}
 	}
 	deletes := func(s config.Topic) bool { return !s.Tiered && s.TierDeleteAllowed }
-	change := switchTierOff
+	change := disableTieringEvent
 	switch {
 	case imports:
 		change = requireImportEvent
@@ -39,7 +39,7 @@ func (c *Controller) switchTier(t *image.Topic, overrides map[string]string, sta
 	var records []command.Record
 	for n := range t.Partitions {
 		tp := cluster.TopicPartition{Topic: t.ID, Partition: int32(n)}
-		remote, err := c.overlayOf(tp)
+		remote, err := c.catalogWithPendingEdits(tp)
 		if err != nil {
 			return nil, err
 		}
@@ -61,16 +61,16 @@ func (c *Controller) settings(overrides map[string]string, t *image.Topic) confi
 // localStarts holds the first offset that each replica has on disk.
 type localStarts map[request.Replica]cluster.Offset
 
-// inSyncStart returns a replica's first offset, if it is in sync and has answered.
-func (s localStarts) inSyncStart(tp cluster.TopicPartition, p *image.Partition, id cluster.BrokerID) (cluster.Offset, bool) {
+// startOffsetIfInSync returns a replica's first offset, if it is in sync and has answered.
+func (s localStarts) startOffsetIfInSync(tp cluster.TopicPartition, p *image.Partition, id cluster.BrokerID) (cluster.Offset, bool) {
 	start, reported := s[request.Replica{Partition: tp, Broker: id}]
 	return start, reported && slices.Contains(p.ISR, id)
 }
 
-// switchTierOff returns the event that deletes remote data for remote.log.delete.on.disable, or nil. The new log
+// disableTieringEvent returns the event that deletes remote data for remote.log.delete.on.disable, or nil. The new log
 // start is the lowest offset that any replica has on disk, but at least Summary.Floor. It is fixed here, so a
 // later election cannot delete more. If an import is running, the event only cancels it.
-func switchTierOff(t *image.Topic, tp cluster.TopicPartition, remote *catalogOverlay, starts localStarts) (catalog.Event, error) {
+func disableTieringEvent(t *image.Topic, tp cluster.TopicPartition, remote *catalogOverlay, starts localStarts) (catalog.Event, error) {
 	p, sum := t.Partitions[tp.Partition], remote.summary
 	if sum.Importing() {
 		return importEvent(p, remote, 0)
@@ -80,7 +80,7 @@ func switchTierOff(t *image.Topic, tp cluster.TopicPartition, remote *catalogOve
 	}
 	start := sum.RemoteEnd
 	for _, id := range p.Replicas {
-		local, known := starts.inSyncStart(tp, p, id)
+		local, known := starts.startOffsetIfInSync(tp, p, id)
 		if !known {
 			return nil, request.Refuse(request.ErrInvalidConfig, "The tier cannot be switched off now: broker %d may have the only local copy "+
 				"of records of %s-%d, and it is out of sync or did not answer. Finish any upgrade, wait until `strandline cluster status --check` "+
@@ -97,7 +97,7 @@ func switchTierOff(t *image.Topic, tp cluster.TopicPartition, remote *catalogOve
 func requireImportEvent(t *image.Topic, tp cluster.TopicPartition, remote *catalogOverlay, starts localStarts) (catalog.Event, error) {
 	p, sum := t.Partitions[tp.Partition], remote.summary.Readable()
 	for _, id := range p.Replicas {
-		if local, known := starts.inSyncStart(tp, p, id); sum.LiveCount > 0 && (!known || local > sum.LogStart) {
+		if local, known := starts.startOffsetIfInSync(tp, p, id); sum.LiveCount > 0 && (!known || local > sum.LogStart) {
 			return nil, request.Refuse(request.ErrInvalidConfig, "The tier cannot be switched on now: broker %d may still need records "+
 				"of %s-%d from the time when the topic was last tiered. It is copying them, is out of sync or did not answer. "+
 				"Wait until `strandline cluster status --check` passes or remove that replica, and try again.", id, t.Name, tp.Partition)

@@ -16,8 +16,8 @@ import (
 const (
 	// partitionsMax bounds the new partitions of one request, as in Kafka.
 	partitionsMax = 10000
-	// partitionsInRecord bounds one PartitionsAdded record.
-	partitionsInRecord = 500
+	// maxPartitionsPerRecord bounds one PartitionsAdded record.
+	maxPartitionsPerRecord = 500
 	// configValueMax bounds one config value, as in Kafka.
 	configValueMax = 32767
 )
@@ -94,7 +94,7 @@ func (c *Controller) createTopic(
 		return nil
 	}
 	internal := nt.Internal || cluster.IsInternalTopic(nt.Name)
-	nt.Configs = c.withWritePath(nt, internal)
+	nt.Configs = c.configsWithDefaultWritePath(nt, internal)
 	layers := c.configLayers(nt.Configs, false)
 	defaults := c.defaults()
 	layers.TieredByDefault = !internal && nt.NoTier == "" &&
@@ -110,7 +110,7 @@ func (c *Controller) createTopic(
 			return nil
 		}
 	}
-	if usesBucket(nt.Configs) {
+	if hasBucketWritePath(nt.Configs) {
 		if out.Err = c.checkMayUseBucket(nt.Name, internal, nt.NoTier); out.Err != nil {
 			return nil
 		}
@@ -137,7 +137,7 @@ func (c *Controller) createTopic(
 func partitionRecords(id cluster.TopicID, first int32, parts []command.NewPartition) []command.Record {
 	var records []command.Record
 	total := first + int32(len(parts))
-	for chunk := range slices.Chunk(parts, partitionsInRecord) {
+	for chunk := range slices.Chunk(parts, maxPartitionsPerRecord) {
 		records = append(records, command.PartitionsAdded{Topic: id, First: first, Total: total, Partitions: chunk})
 		first += int32(len(chunk))
 	}

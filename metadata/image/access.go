@@ -22,17 +22,17 @@ func (i *Image) AccessUnsupportedReason() string {
 // The seed of the decoy SCRAM credentials is stored as a setting of a broker id that no node can have.
 // Every release applies and keeps such a record. No request can name that id, and no backup reads it.
 const (
-	decoySeedBrokerID cluster.BrokerID = -2
-	decoyKey                           = "scram.decoy.seed"
+	decoySeedBrokerID  cluster.BrokerID = -2
+	decoySeedConfigKey                  = "scram.decoy.seed"
 )
 
 // DecoySeed returns the seed for access.NewDecoyCredentials, or "". It is a secret of the nodes: no
 // client, log or object store may get it.
-func (i *Image) DecoySeed() string { return i.configs[decoySeedBrokerID][decoyKey] }
+func (i *Image) DecoySeed() string { return i.configs[decoySeedBrokerID][decoySeedConfigKey] }
 
 // DecoySeedRecord returns the record that sets DecoySeed.
 func DecoySeedRecord(seed string) command.Record {
-	return command.ConfigsChanged{Kind: request.BrokerResource, Broker: decoySeedBrokerID, Changes: []command.ConfigChange{{Key: decoyKey, Value: seed}}}
+	return command.ConfigsChanged{Kind: request.BrokerResource, Broker: decoySeedBrokerID, Changes: []command.ConfigChange{{Key: decoySeedConfigKey, Value: seed}}}
 }
 
 func (b *builder) accessChanged(r command.AccessChanged) (err error) {

@@ -53,7 +53,7 @@ type pendingTopic struct {
 func (i *Image) Apply(at Position, c command.Command) (*Image, *Delta, error) {
 	b := &builder{from: i, to: *i, at: at, touched: map[cluster.TopicID]*touchedTopic{}}
 	b.to.pending = maps.Clone(i.pending)
-	if err := b.applyEnvelope(c); err != nil {
+	if err := b.applyCommandHeader(c); err != nil {
 		return i, nil, err
 	}
 	for n, r := range c.Records {
@@ -93,7 +93,7 @@ type touchedTopic struct {
 	configs    bool
 }
 
-func (b *builder) applyEnvelope(c command.Command) error {
+func (b *builder) applyCommandHeader(c command.Command) error {
 	if c.Level > command.Level {
 		return &command.UnknownRecordError{Needs: c.Level}
 	}
@@ -137,7 +137,7 @@ func (b *builder) applyRecord(r command.Record) error {
 		}
 		b.to.meta.ClusterID, b.delta.Meta = r.ClusterID, true
 	case command.FeatureSet:
-		return b.featureSet(r)
+		return b.applyFeatureSet(r)
 	case command.NodeRegistered:
 		b.to.nodes, b.delta.Meta = withNode(b.to.nodes, r.Node), true
 	case command.NodeUnregistered:
@@ -145,7 +145,7 @@ func (b *builder) applyRecord(r command.Record) error {
 	case command.BrokerRegistered:
 		b.brokerRegistered(r)
 	case command.BrokerState:
-		return b.brokerState(r)
+		return b.applyBrokerState(r)
 	case command.BrokerUnregistered:
 		return b.brokerUnregistered(r)
 	case command.TopicCreated:
@@ -165,7 +165,7 @@ func (b *builder) applyRecord(r command.Record) error {
 	case command.AccessChanged:
 		return b.accessChanged(r)
 	case command.TopicHeld:
-		return b.topicHeld(r)
+		return b.applyTopicRecoveryHold(r)
 	case command.RecoveryMarked:
 		b.to.meta.Recovering, b.delta.Meta = r.Running, true
 	case command.MovementSet:
@@ -183,7 +183,7 @@ func (b *builder) applyRecord(r command.Record) error {
 	return nil
 }
 
-func (b *builder) featureSet(r command.FeatureSet) error {
+func (b *builder) applyFeatureSet(r command.FeatureSet) error {
 	switch {
 	case r.Name != VersionFeature:
 	case r.Level > command.Level:
@@ -204,12 +204,12 @@ func (b *builder) featureSet(r command.FeatureSet) error {
 // unfinished.
 func (b *builder) controllerStarted() {
 	for id := range b.to.pending {
-		b.markPending(id)
+		b.markPendingTopicChanged(id)
 	}
 	b.to.pending = nil
 }
 
-func (b *builder) markPending(id cluster.TopicID) {
+func (b *builder) markPendingTopicChanged(id cluster.TopicID) {
 	if b.delta.pending == nil {
 		b.delta.pending = map[cluster.TopicID]bool{}
 	}
@@ -241,7 +241,7 @@ func (b *builder) brokerRegistered(r command.BrokerRegistered) {
 	})
 }
 
-func (b *builder) brokerState(r command.BrokerState) error {
+func (b *builder) applyBrokerState(r command.BrokerState) error {
 	old, ok := b.to.Broker(r.ID)
 	if !ok || old.Epoch != r.Epoch {
 		return refuse("broker %d is not registered with epoch %d", r.ID, r.Epoch)
@@ -277,16 +277,16 @@ func (b *builder) topicCreated(r command.TopicCreated) error {
 		Internal: r.Internal, CreatedMs: r.CreatedMs,
 	}
 	t.Tiered = isTiered(t)
-	b.setPending(r.ID, &pendingTopic{topic: t, total: r.Partitions})
+	b.setPendingTopic(r.ID, &pendingTopic{topic: t, total: r.Partitions})
 	return nil
 }
 
-func (b *builder) setPending(id cluster.TopicID, p *pendingTopic) {
+func (b *builder) setPendingTopic(id cluster.TopicID, p *pendingTopic) {
 	if b.to.pending == nil {
 		b.to.pending = map[cluster.TopicID]*pendingTopic{}
 	}
 	b.to.pending[id] = p
-	b.markPending(id)
+	b.markPendingTopicChanged(id)
 }
 
 func (b *builder) partitionsAdded(r command.PartitionsAdded) error {
@@ -313,15 +313,15 @@ func (b *builder) partitionsAdded(r command.PartitionsAdded) error {
 			Leader: np.Leader, Replicas: np.Replicas, ISR: np.ISR, Dirs: np.Dirs, MinISR: np.MinISR,
 		})
 	}
-	b.setPending(r.Topic, &n)
+	b.setPendingTopic(r.Topic, &n)
 	if int(n.first)+len(n.partitions) == int(n.total) {
-		b.publishPending(r.Topic, &n)
+		b.publishPendingTopic(r.Topic, &n)
 	}
 	return nil
 }
 
-// publishPending makes a pending topic, or pending partitions, visible.
-func (b *builder) publishPending(id cluster.TopicID, p *pendingTopic) {
+// publishPendingTopic makes a pending topic, or pending partitions, visible.
+func (b *builder) publishPendingTopic(id cluster.TopicID, p *pendingTopic) {
 	delete(b.to.pending, id)
 	b.to.parts += len(p.partitions)
 	var t *touchedTopic
@@ -423,7 +423,7 @@ func (b *builder) withReplicaMoved(copies []command.Copy, from command.Copy, to 
 func (b *builder) topicDeleted(id cluster.TopicID) error {
 	if p, ok := b.to.pending[id]; ok {
 		delete(b.to.pending, id)
-		b.markPending(id)
+		b.markPendingTopicChanged(id)
 		if p.topic != nil {
 			return nil
 		}
@@ -432,7 +432,7 @@ func (b *builder) topicDeleted(id cluster.TopicID) error {
 		return refuse("topic %s does not exist", id)
 	}
 	t := b.mutableTopic(id)
-	b.beginTxns()
+	b.beginTopicTreeTxns()
 	b.name.Delete([]byte(t.now.Name))
 	b.id.Delete(id[:])
 	b.to.parts -= len(t.now.Partitions)

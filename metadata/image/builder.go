@@ -8,7 +8,7 @@ import (
 	"strandline/internal/cluster"
 )
 
-func (b *builder) beginTxns() {
+func (b *builder) beginTopicTreeTxns() {
 	if b.name == nil {
 		b.name, b.id = b.from.byName.Txn(), b.from.byID.Txn()
 	}
@@ -16,7 +16,7 @@ func (b *builder) beginTxns() {
 
 // insert puts a topic that this command created, or changed for the first time.
 func (b *builder) insert(t *Topic) {
-	b.beginTxns()
+	b.beginTopicTreeTxns()
 	b.name.Insert([]byte(t.Name), t)
 	b.id.Insert(t.ID[:], t)
 }

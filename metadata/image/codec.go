@@ -134,7 +134,7 @@ func readTopic(id cluster.TopicID, r *varint.Reader, version byte) (*Topic, int3
 	return t, total
 }
 
-func appendPending(p *pendingTopic) []byte {
+func encodePendingTopic(p *pendingTopic) []byte {
 	b := varint.Int([]byte{entryVersion}, int64(p.first))
 	b = varint.Bool(b, p.topic != nil)
 	if p.topic != nil {

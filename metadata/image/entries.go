@@ -71,7 +71,7 @@ func (i *Image) MetaEntry() Entry { return Entry{Key: []byte{metaKey}, Value: ap
 func (i *Image) nodeEntries() []Entry {
 	var entries []Entry
 	for _, n := range i.nodes {
-		entries = append(entries, Entry{numberKey(nodeKey, nil, int32(n.ID)), command.AppendNode([]byte{entryVersion}, n)})
+		entries = append(entries, Entry{numberedEntryKey(nodeKey, nil, int32(n.ID)), command.AppendNode([]byte{entryVersion}, n)})
 	}
 	return entries
 }
@@ -82,7 +82,7 @@ func (i *Image) groupEntry(id string) Entry {
 
 func (i *Image) configEntry(id cluster.BrokerID) Entry {
 	return Entry{
-		Key:   numberKey(configKey, nil, int32(id)),
+		Key:   numberedEntryKey(configKey, nil, int32(id)),
 		Value: command.AppendStrings([]byte{entryVersion}, i.configs[id]),
 	}
 }
@@ -94,16 +94,16 @@ func (d *Delta) Entries() (put []Entry, del [][]byte) {
 	put, del = d.accessEntries(d.nodeEntries(d.movementEntries(put, del)))
 	for _, c := range d.Brokers {
 		if c.New == nil {
-			del = append(del, numberKey(brokerKey, nil, int32(c.Old.ID)))
+			del = append(del, numberedEntryKey(brokerKey, nil, int32(c.Old.ID)))
 			continue
 		}
-		put = append(put, Entry{numberKey(brokerKey, nil, int32(c.New.ID)), appendBroker(c.New)})
+		put = append(put, Entry{numberedEntryKey(brokerKey, nil, int32(c.New.ID)), appendBroker(c.New)})
 	}
 	for _, id := range d.Configs {
 		if _, ok := d.To.configs[id]; ok {
 			put = append(put, d.To.configEntry(id))
 		} else {
-			del = append(del, numberKey(configKey, nil, int32(id)))
+			del = append(del, numberedEntryKey(configKey, nil, int32(id)))
 		}
 	}
 	for _, id := range d.Groups {
@@ -118,7 +118,7 @@ func (d *Delta) Entries() (put []Entry, del [][]byte) {
 		if c.New == nil {
 			del = append(del, topicIDKey(topicKey, id))
 			for n := range c.Old.Partitions {
-				del = append(del, numberKey(partitionKey, id[:], int32(n)))
+				del = append(del, numberedEntryKey(partitionKey, id[:], int32(n)))
 			}
 			continue
 		}
@@ -126,11 +126,11 @@ func (d *Delta) Entries() (put []Entry, del [][]byte) {
 			put = append(put, Entry{topicIDKey(topicKey, id), appendTopic(c.New, int32(len(c.New.Partitions)))})
 		}
 		for _, n := range c.Partitions {
-			put = append(put, Entry{numberKey(partitionKey, id[:], n), appendPartition(c.New.Partitions[n])})
+			put = append(put, Entry{numberedEntryKey(partitionKey, id[:], n), appendPartition(c.New.Partitions[n])})
 		}
 	}
 	for id := range d.pending {
-		put, del = pendingDelta(id, d.From.pending[id], d.To.pending[id], put, del)
+		put, del = diffPendingTopicEntries(id, d.From.pending[id], d.To.pending[id], put, del)
 	}
 	return put, del
 }
@@ -141,13 +141,13 @@ func (d *Delta) nodeEntries(put []Entry, del [][]byte) ([]Entry, [][]byte) {
 	}
 	for _, n := range d.From.nodes {
 		if _, kept := d.To.Node(n.ID); !kept {
-			del = append(del, numberKey(nodeKey, nil, int32(n.ID)))
+			del = append(del, numberedEntryKey(nodeKey, nil, int32(n.ID)))
 		}
 	}
 	return append(put, d.To.nodeEntries()...), del
 }
 
-func pendingDelta(id cluster.TopicID, from, to *pendingTopic, put []Entry, del [][]byte) ([]Entry, [][]byte) {
+func diffPendingTopicEntries(id cluster.TopicID, from, to *pendingTopic, put []Entry, del [][]byte) ([]Entry, [][]byte) {
 	known := map[int32]*Partition{}
 	if from != nil {
 		for n, p := range from.partitions {
@@ -155,11 +155,11 @@ func pendingDelta(id cluster.TopicID, from, to *pendingTopic, put []Entry, del [
 		}
 	}
 	if to != nil {
-		put = append(put, Entry{topicIDKey(pendingKey, id), appendPending(to)})
+		put = append(put, Entry{topicIDKey(pendingKey, id), encodePendingTopic(to)})
 		for n, p := range to.partitions {
 			number := to.first + int32(n)
 			if known[number] != p {
-				put = append(put, Entry{numberKey(pendingPartitionKey, id[:], number), appendPartition(p)})
+				put = append(put, Entry{numberedEntryKey(pendingPartitionKey, id[:], number), appendPartition(p)})
 			}
 			delete(known, number)
 		}
@@ -167,14 +167,14 @@ func pendingDelta(id cluster.TopicID, from, to *pendingTopic, put []Entry, del [
 		del = append(del, topicIDKey(pendingKey, id))
 	}
 	for n := range known {
-		del = append(del, numberKey(pendingPartitionKey, id[:], n))
+		del = append(del, numberedEntryKey(pendingPartitionKey, id[:], n))
 	}
 	return put, del
 }
 
 func topicIDKey(kind byte, id cluster.TopicID) []byte { return append([]byte{kind}, id[:]...) }
 
-func numberKey(kind byte, topic []byte, n int32) []byte {
+func numberedEntryKey(kind byte, topic []byte, n int32) []byte {
 	return binary.BigEndian.AppendUint32(append([]byte{kind}, topic...), uint32(n))
 }
 
@@ -308,7 +308,7 @@ func (l *loader) finish() (*Image, error) {
 		for n := range t.total {
 			p, ok := t.parts[n]
 			if !ok {
-				return nil, &CorruptError{Key: numberKey(partitionKey, id[:], n), Cause: "the partition is missing"}
+				return nil, &CorruptError{Key: numberedEntryKey(partitionKey, id[:], n), Cause: "the partition is missing"}
 			}
 			t.topic.Partitions = append(t.topic.Partitions, p)
 			i.totals.add(t.topic, p, 1)
@@ -325,7 +325,7 @@ func (l *loader) finish() (*Image, error) {
 		for n := t.first; n < t.first+int32(len(t.parts)); n++ {
 			part, ok := t.parts[n]
 			if !ok {
-				return nil, &CorruptError{Key: numberKey(pendingPartitionKey, id[:], n), Cause: "the partition is missing"}
+				return nil, &CorruptError{Key: numberedEntryKey(pendingPartitionKey, id[:], n), Cause: "the partition is missing"}
 			}
 			p.partitions = append(p.partitions, part)
 		}

@@ -16,7 +16,7 @@ func (i *Image) Entries() iter.Seq[Entry] {
 			return
 		}
 		for _, b := range i.brokers {
-			if !yield(Entry{numberKey(brokerKey, nil, int32(b.ID)), appendBroker(b)}) {
+			if !yield(Entry{numberedEntryKey(brokerKey, nil, int32(b.ID)), appendBroker(b)}) {
 				return
 			}
 		}
@@ -50,7 +50,7 @@ func (i *Image) Entries() iter.Seq[Entry] {
 func (i *Image) topicEntries(yield func(Entry) bool) {
 	for id, t := range walk(i.byID, "") {
 		for n, p := range t.Partitions {
-			if !yield(Entry{numberKey(partitionKey, id, int32(n)), appendPartition(p)}) {
+			if !yield(Entry{numberedEntryKey(partitionKey, id, int32(n)), appendPartition(p)}) {
 				return
 			}
 		}
@@ -59,13 +59,13 @@ func (i *Image) topicEntries(yield func(Entry) bool) {
 		return slices.Compare(a[:], b[:])
 	})
 	for _, id := range pendingIDs {
-		if !yield(Entry{topicIDKey(pendingKey, id), appendPending(i.pending[id])}) {
+		if !yield(Entry{topicIDKey(pendingKey, id), encodePendingTopic(i.pending[id])}) {
 			return
 		}
 	}
 	for _, id := range pendingIDs {
 		for n, p := range i.pending[id].partitions {
-			if !yield(Entry{numberKey(pendingPartitionKey, id[:], i.pending[id].first+int32(n)), appendPartition(p)}) {
+			if !yield(Entry{numberedEntryKey(pendingPartitionKey, id[:], i.pending[id].first+int32(n)), appendPartition(p)}) {
 				return
 			}
 		}

@@ -9,9 +9,9 @@ import (
 // share groups and Streams groups. The first such group raises the level.
 const GroupKindsLevel = BucketLevel
 
-// groupKindLevels are the default levels of share.version and streams.version. Stored
+// defaultGroupFeatureLevels are the default levels of share.version and streams.version. Stored
 // values are relative to them, so they must never change.
-var groupKindLevels = map[string]cluster.FeatureLevel{ShareFeature: 2, StreamsFeature: 1}
+var defaultGroupFeatureLevels = map[string]cluster.FeatureLevel{ShareFeature: 2, StreamsFeature: 1}
 
 // GroupKindsUnsupportedReason says why there can be no share or Streams group yet, or "".
 func (i *Image) GroupKindsUnsupportedReason() string {
@@ -27,5 +27,5 @@ func (i *Image) FeatureLevel(name string) cluster.FeatureLevel {
 // ShareFeature and StreamsFeature are stored as the level minus the default level. That value is never positive, so older
 // builds see the feature as disabled, while an upgraded cluster gets the default without writing a record.
 func SetFeature(name string, level cluster.FeatureLevel) command.Record {
-	return command.FeatureSet{Name: name, Level: level - groupKindLevels[name]}
+	return command.FeatureSet{Name: name, Level: level - defaultGroupFeatureLevels[name]}
 }

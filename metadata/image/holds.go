@@ -31,11 +31,11 @@ func (i *Image) TopicsWithHold(hold cluster.RecoveryHold) (names []string) {
 	return names
 }
 
-func (b *builder) topicHeld(r command.TopicHeld) error {
+func (b *builder) applyTopicRecoveryHold(r command.TopicHeld) error {
 	if p := b.to.pending[r.Topic]; p != nil && p.topic != nil {
 		next, topic := *p, *p.topic
 		next.topic, topic.Hold = &topic, r.Hold
-		b.setPending(r.Topic, &next)
+		b.setPendingTopic(r.Topic, &next)
 		return nil
 	}
 	if b.topic(r.Topic) == nil {

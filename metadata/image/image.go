@@ -310,7 +310,7 @@ func SupportedFeatures() map[string]request.FeatureRange {
 	}
 	m[VersionFeature] = request.FeatureRange{Min: 1, Max: command.Level}
 	m[TransactionFeature] = request.FeatureRange{Min: 0, Max: 2}
-	for name, level := range groupKindLevels {
+	for name, level := range defaultGroupFeatureLevels {
 		m[name] = request.FeatureRange{Min: 0, Max: level}
 	}
 	return m

@@ -20,20 +20,20 @@ import (
 // Data that only a recovery needs is stored as the configs of pseudo-brokers with negative ids. All
 // releases preserve such configs and never report them, so this data needs no new metadata level.
 const (
-	// unrecoveredNotesID stores unrecoveredKey and one key per Exclusion while a lost cluster is only partly recovered.
-	unrecoveredNotesID cluster.BrokerID = -10
-	// deletedTopicNotesID has a DeletedTopic in JSON under each topic id.
-	deletedTopicNotesID cluster.BrokerID = -11
-	// schemaNotesID has the highest schema id under schemaIDKey.
-	schemaNotesID cluster.BrokerID = -12
+	// unrecoveredStatePseudoBroker stores unrecoveredKey and one key per Exclusion while a lost cluster is only partly recovered.
+	unrecoveredStatePseudoBroker cluster.BrokerID = -10
+	// deletedTopicsPseudoBroker has a DeletedTopic in JSON under each topic id.
+	deletedTopicsPseudoBroker cluster.BrokerID = -11
+	// lastSchemaIDPseudoBroker has the highest schema id under schemaIDKey.
+	lastSchemaIDPseudoBroker cluster.BrokerID = -12
 
 	unrecoveredKey = "rest"
 	schemaIDKey    = "id"
-	// deletedNotesMax bounds the remembered deleted topics, whose whole map each deletion rewrites.
-	deletedNotesMax = 5000
-	noteBytesMax    = 4 << 10
-	// recordBytes is the size at which a record is split. It leaves room for one more config change.
-	recordBytes = command.RecordsMaxBytes / 2
+	// maxRememberedDeletedTopics bounds the remembered deleted topics, whose whole map each deletion rewrites.
+	maxRememberedDeletedTopics = 5000
+	noteBytesMax               = 4 << 10
+	// configRecordSplitBytes is the size at which a record is split. It leaves room for one more config change.
+	configRecordSplitBytes = command.RecordsMaxBytes / 2
 )
 
 // Exclusion identifies a topic, group, user or setting that the recovery of a lost cluster must
@@ -62,17 +62,17 @@ func RowExclusion(r access.Row) Exclusion {
 	return hashExclusion("row", r.Key)
 }
 
-const filterPrefix = "acls "
+const aclFilterExclusionPrefix = "acls "
 
 // FilterExclusion excludes all ACLs that a filter selects from a recovery.
 func FilterExclusion(f access.Filter) Exclusion {
 	text, _ := json.Marshal(f) // the type always encodes
-	return Exclusion(filterPrefix + string(text))
+	return Exclusion(aclFilterExclusionPrefix + string(text))
 }
 
 // Filter returns the filter of a FilterExclusion.
 func (m Exclusion) Filter() (f access.Filter, ok bool) {
-	text, ok := strings.CutPrefix(string(m), filterPrefix)
+	text, ok := strings.CutPrefix(string(m), aclFilterExclusionPrefix)
 	return f, ok && json.Unmarshal([]byte(text), &f) == nil
 }
 
@@ -82,14 +82,14 @@ func ConfigExclusion(group, key string) Exclusion { return hashExclusion("config
 // HasUnrecoveredState reports whether a lost cluster is partly recovered: selected topics have been
 // recovered, and the rest of its state has been neither recovered nor abandoned.
 func (i *Image) HasUnrecoveredState() bool {
-	_, waits := i.configs[unrecoveredNotesID][unrecoveredKey]
+	_, waits := i.configs[unrecoveredStatePseudoBroker][unrecoveredKey]
 	return waits
 }
 
 // RecoveryExclusions returns, in order, what a later recovery of the unrecovered state must leave out: the
 // topics already recovered, and the groups and settings deleted here since the partial recovery.
 func (i *Image) RecoveryExclusions() (marks []Exclusion) {
-	for _, key := range slices.Sorted(maps.Keys(i.configs[unrecoveredNotesID])) {
+	for _, key := range slices.Sorted(maps.Keys(i.configs[unrecoveredStatePseudoBroker])) {
 		if key != unrecoveredKey {
 			marks = append(marks, Exclusion(key))
 		}
@@ -103,14 +103,14 @@ func (i *Image) SetUnrecoveredState(waits bool) []command.Record {
 	case waits == i.HasUnrecoveredState():
 		return nil
 	case waits:
-		return noteRecords(unrecoveredNotesID, []command.ConfigChange{{Key: unrecoveredKey}})
+		return pseudoBrokerConfigRecords(unrecoveredStatePseudoBroker, []command.ConfigChange{{Key: unrecoveredKey}})
 	}
 	// Deleting the exclusions may take several commands, so the flag is cleared first.
 	changes := []command.ConfigChange{{Key: unrecoveredKey, Delete: true}}
 	for _, m := range i.RecoveryExclusions() {
 		changes = append(changes, command.ConfigChange{Key: string(m), Delete: true})
 	}
-	return noteRecords(unrecoveredNotesID, changes)
+	return pseudoBrokerConfigRecords(unrecoveredStatePseudoBroker, changes)
 }
 
 // ExclusionRecordsFor returns the records that keep a later recovery from undoing the given records. They
@@ -121,7 +121,7 @@ func (i *Image) ExclusionRecordsFor(records []command.Record) []command.Record {
 	}
 	var marks []Exclusion
 	for _, r := range records {
-		marks = append(marks, exclusionsOf(r)...)
+		marks = append(marks, recoveryExclusionsForRecord(r)...)
 	}
 	return i.ExcludeFromRecovery(marks...)
 }
@@ -130,14 +130,14 @@ func (i *Image) ExclusionRecordsFor(records []command.Record) []command.Record {
 func (i *Image) ExcludeFromRecovery(marks ...Exclusion) []command.Record {
 	var changes []command.ConfigChange
 	for _, m := range marks {
-		if _, noted := i.configs[unrecoveredNotesID][string(m)]; !noted && i.HasUnrecoveredState() && len(m) <= noteBytesMax {
+		if _, noted := i.configs[unrecoveredStatePseudoBroker][string(m)]; !noted && i.HasUnrecoveredState() && len(m) <= noteBytesMax {
 			changes = append(changes, command.ConfigChange{Key: string(m)})
 		}
 	}
-	return noteRecords(unrecoveredNotesID, changes)
+	return pseudoBrokerConfigRecords(unrecoveredStatePseudoBroker, changes)
 }
 
-func exclusionsOf(record command.Record) (marks []Exclusion) {
+func recoveryExclusionsForRecord(record command.Record) (marks []Exclusion) {
 	deleted := func(group string, changes []command.ConfigChange) {
 		for _, c := range changes {
 			if c.Delete {
@@ -181,16 +181,16 @@ type DeletedTopic struct {
 // ExistsOrRecoverable reports whether a topic exists, or was deleted and may still be recovered.
 func (i *Image) ExistsOrRecoverable(id cluster.TopicID) bool {
 	_, exists := i.TopicByID(id)
-	return exists || i.configs[deletedTopicNotesID][cluster.UUID(id).String()] != ""
+	return exists || i.configs[deletedTopicsPseudoBroker][cluster.UUID(id).String()] != ""
 }
 
 // DeletedTopics yields the remembered deleted topics that have not been recovered, in a stable order.
 func (i *Image) DeletedTopics() iter.Seq2[cluster.TopicID, DeletedTopic] {
 	return func(yield func(cluster.TopicID, DeletedTopic) bool) {
-		for _, key := range slices.Sorted(maps.Keys(i.configs[deletedTopicNotesID])) {
+		for _, key := range slices.Sorted(maps.Keys(i.configs[deletedTopicsPseudoBroker])) {
 			var t DeletedTopic
 			id, err := cluster.ParseUUID(key)
-			if _, exists := i.TopicByID(cluster.TopicID(id)); exists || err != nil || json.Unmarshal([]byte(i.configs[deletedTopicNotesID][key]), &t) != nil {
+			if _, exists := i.TopicByID(cluster.TopicID(id)); exists || err != nil || json.Unmarshal([]byte(i.configs[deletedTopicsPseudoBroker][key]), &t) != nil {
 				continue
 			}
 			if !yield(cluster.TopicID(id), t) {
@@ -206,7 +206,7 @@ func (i *Image) DeletedTopicRecords(topics []*Topic, nowMs, windowMs int64) []co
 	notes := map[string]string{}
 	for id, t := range i.DeletedTopics() {
 		if key := cluster.UUID(id).String(); nowMs-t.DeletedMs < windowMs {
-			notes[key] = i.configs[deletedTopicNotesID][key]
+			notes[key] = i.configs[deletedTopicsPseudoBroker][key]
 		}
 	}
 	for _, t := range topics {
@@ -215,16 +215,16 @@ func (i *Image) DeletedTopicRecords(topics []*Topic, nowMs, windowMs int64) []co
 			epoch = max(epoch, p.LeaderEpoch)
 		}
 		text, _ := json.Marshal(DeletedTopic{nowMs, t.Replication(), t.TieredByDefault, t.Configs, epoch}) // the type always encodes
-		if windowMs > 0 && t.Tiered && len(notes) < deletedNotesMax && len(text) <= noteBytesMax {
+		if windowMs > 0 && t.Tiered && len(notes) < maxRememberedDeletedTopics && len(text) <= noteBytesMax {
 			notes[cluster.UUID(t.ID).String()] = string(text)
 		}
 	}
-	return noteRecords(deletedTopicNotesID, command.ChangesBetween(i.configs[deletedTopicNotesID], notes))
+	return pseudoBrokerConfigRecords(deletedTopicsPseudoBroker, command.ChangesBetween(i.configs[deletedTopicsPseudoBroker], notes))
 }
 
 // LastSchemaID returns the highest id that the schema registry may have used, or 0.
 func (i *Image) LastSchemaID() int {
-	id, _ := strconv.Atoi(i.configs[schemaNotesID][schemaIDKey])
+	id, _ := strconv.Atoi(i.configs[lastSchemaIDPseudoBroker][schemaIDKey])
 	return id
 }
 
@@ -233,7 +233,7 @@ func (i *Image) LastSchemaIDRecords(id int) []command.Record {
 	if id <= i.LastSchemaID() {
 		return nil
 	}
-	return noteRecords(schemaNotesID, []command.ConfigChange{{Key: schemaIDKey, Value: strconv.Itoa(id)}})
+	return pseudoBrokerConfigRecords(lastSchemaIDPseudoBroker, []command.ConfigChange{{Key: schemaIDKey, Value: strconv.Itoa(id)}})
 }
 
 // BrokerConfigsChanged reports whether the configs of real brokers changed. It ignores pseudo-brokers that store recovery data.
@@ -241,10 +241,10 @@ func (d *Delta) BrokerConfigsChanged() bool {
 	return slices.ContainsFunc(d.Configs, func(id cluster.BrokerID) bool { return id >= cluster.NoBroker })
 }
 
-func noteRecords(id cluster.BrokerID, changes []command.ConfigChange) (records []command.Record) {
+func pseudoBrokerConfigRecords(id cluster.BrokerID, changes []command.ConfigChange) (records []command.Record) {
 	for len(changes) > 0 {
 		n := 0
-		for size := 0; n < len(changes) && size < recordBytes; n++ {
+		for size := 0; n < len(changes) && size < configRecordSplitBytes; n++ {
 			size += len(changes[n].Key) + len(changes[n].Value)
 		}
 		records, changes = append(records, command.ConfigsChanged{Kind: request.BrokerResource, Broker: id, Changes: changes[:n:n]}), changes[n:]

@@ -29,7 +29,7 @@ func FeatureLevelIn(stored map[string]cluster.FeatureLevel, name string) cluster
 	if name == TransactionFeature && stored[VersionFeature] < TransactionsLevel {
 		return firstTransactionVersion + min(stored[name], 0)
 	}
-	return groupKindLevels[name] + stored[name]
+	return defaultGroupFeatureLevels[name] + stored[name]
 }
 
 // SetTransactionVersion returns the record that sets transaction.version. Until transactions are first used, the stored
@@ -58,7 +58,7 @@ func (i *Image) ShownFeatures() map[string]cluster.FeatureLevel {
 			shown[TransactionFeature], _ = i.Transactions()
 		}
 	}
-	for name := range groupKindLevels {
+	for name := range defaultGroupFeatureLevels {
 		if _, ok := shown[name]; ok {
 			shown[name] = 0
 			if i.GroupKindsUnsupportedReason() == "" {

@@ -29,7 +29,7 @@ func CheckDrainCapacity(img *image.Image, id cluster.BrokerID, known ReplicaLimi
 		return nil
 	}
 	var w waitReasons
-	w.addStuck(img, leaving, stuck, room)
+	w.addUnplaceableReplicas(img, leaving, stuck, room)
 	text := fmt.Sprintf("Broker %d cannot be drained.", id)
 	for _, wait := range w.list() {
 		text += " " + wait.Message

@@ -11,9 +11,9 @@ import (
 	"strandline/metadata/request"
 )
 
-// addStuck adds a reason, with the smallest remedy, for each replica that no broker can take.
-func (w *waitReasons) addStuck(img *image.Image, leaving []cluster.BrokerID, stuck []placement.StuckReplica, room placement.Capacity) {
-	toStart := brokersToStart(img, leaving, stuck, room)
+// addUnplaceableReplicas adds a reason, with the smallest remedy, for each replica that no broker can take.
+func (w *waitReasons) addUnplaceableReplicas(img *image.Image, leaving []cluster.BrokerID, stuck []placement.StuckReplica, room placement.Capacity) {
+	toStart := downBrokersThatWouldTakeReplicas(img, leaving, stuck, room)
 	for _, s := range stuck {
 		p := partition{s.Topic, s.Index}
 		switch down := toStart[stuckReplica{p, s.Broker}]; {
@@ -52,9 +52,9 @@ type stuckReplica struct {
 	broker cluster.BrokerID
 }
 
-// brokersToStart plans the stuck partitions again as if every broker ran. It returns the
+// downBrokersThatWouldTakeReplicas plans the stuck partitions again as if every broker ran. It returns the
 // brokers that are down and would then take a replica.
-func brokersToStart(img *image.Image, leaving []cluster.BrokerID, stuck []placement.StuckReplica, room placement.Capacity) map[stuckReplica][]cluster.BrokerID {
+func downBrokersThatWouldTakeReplicas(img *image.Image, leaving []cluster.BrokerID, stuck []placement.StuckReplica, room placement.Capacity) map[stuckReplica][]cluster.BrokerID {
 	if len(stuck) == 0 {
 		return nil
 	}

@@ -13,7 +13,7 @@ import (
 // WaitReasons lists what holds up the running moves and the drains. stuck and room come from the latest plan.
 func WaitReasons(img *image.Image, leaving []cluster.BrokerID, stuck []placement.StuckReplica, room placement.Capacity) []request.Wait {
 	var w waitReasons
-	w.addStuck(img, leaving, stuck, room)
+	w.addUnplaceableReplicas(img, leaving, stuck, room)
 	for t := range img.Topics() {
 		for n, p := range t.Partitions {
 			if p.Reassigning() || p.Leader == cluster.NoBroker {

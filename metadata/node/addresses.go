@@ -15,8 +15,8 @@ func serverID(id cluster.BrokerID, dir cluster.DirectoryID) string {
 	return fmt.Sprintf("%d-%s", id, dir)
 }
 
-// serverNode returns the node id in a Raft server id.
-func serverNode(id string) cluster.BrokerID {
+// nodeIDFromServerID returns the node id in a Raft server id.
+func nodeIDFromServerID(id string) cluster.BrokerID {
 	number, _, _ := strings.Cut(id, "-")
 	n, err := strconv.ParseInt(number, 10, 32)
 	if err != nil {
@@ -25,8 +25,8 @@ func serverNode(id string) cluster.BrokerID {
 	return cluster.BrokerID(n)
 }
 
-// serverDirectory returns the metadata directory id in a Raft server id.
-func serverDirectory(id string) cluster.DirectoryID {
+// directoryIDFromServerID returns the metadata directory id in a Raft server id.
+func directoryIDFromServerID(id string) cluster.DirectoryID {
 	_, text, _ := strings.Cut(id, "-")
 	dir, _ := cluster.ParseUUID(text) // zero stands for unknown
 	return cluster.DirectoryID(dir)
@@ -75,5 +75,5 @@ func (n *Node) endpoint(id cluster.BrokerID) (peer.Endpoint, bool) {
 
 // controllerEndpoint returns the endpoint of the quorum's leader, which may be this node.
 func (n *Node) controllerEndpoint() (peer.Endpoint, bool) {
-	return n.endpoint(serverNode(n.quorum.Leader()))
+	return n.endpoint(nodeIDFromServerID(n.quorum.Leader()))
 }

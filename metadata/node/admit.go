@@ -20,9 +20,9 @@ const joinMethod = "quorum.join"
 type joinStage string
 
 const (
-	stageApplying  joinStage = "applying"  // the node has no metadata, and asks whether it may join
-	stageFollowing joinStage = "following" // the node runs Raft and wants the log
-	stageCaughtUp  joinStage = "caughtUp"  // the node has the log and may become a voter
+	stageRequestingPermission joinStage = "applying"  // the node has no metadata, and asks whether it may join
+	stageFollowing            joinStage = "following" // the node runs Raft and wants the log
+	stageCaughtUp             joinStage = "caughtUp"  // the node has the log and may become a voter
 )
 
 type joinRequest struct {
@@ -42,7 +42,7 @@ type joinReply struct {
 
 func (n *Node) serveJoin(ctx context.Context, _ peer.Identity, req joinRequest) (joinReply, error) {
 	err := n.admitNode(ctx, &req)
-	if errors.Is(err, errOutvoted) {
+	if errors.Is(err, errDivergedFromMajority) {
 		n.warn(fmt.Sprintf("node %d at %s was refused: %v", req.Info.Node.ID, req.Info.Node.Address, err))
 		return joinReply{Diverged: true}, nil
 	}
@@ -105,7 +105,7 @@ func (n *Node) admitNode(ctx context.Context, req *joinRequest) error {
 			return err
 		}
 	}
-	if req.Stage == stageApplying {
+	if req.Stage == stageRequestingPermission {
 		return n.checkNewNodeConfig(ctx, &self, req)
 	}
 	if c.ClusterID != self.ClusterID || c.Node.Directory.IsZero() {

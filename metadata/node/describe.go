@@ -17,7 +17,7 @@ const describeMethod = "quorum.describe"
 // other members' progress.
 func (n *Node) Quorum() (watch.Quorum, error) {
 	s, now := n.quorum.Status(), n.cfg.Now()
-	q := watch.Quorum{Leader: serverNode(s.Leader), Epoch: int64(s.Term), Committed: s.Committed}
+	q := watch.Quorum{Leader: nodeIDFromServerID(s.Leader), Epoch: int64(s.Term), Committed: s.Committed}
 	wall := func(t time.Time) int64 {
 		if t.IsZero() {
 			return -1
@@ -28,7 +28,7 @@ func (n *Node) Quorum() (watch.Quorum, error) {
 	for _, srv := range servers {
 		p := n.quorum.Progress(srv.ID)
 		r := watch.QuorumReplica{
-			Node: serverNode(srv.ID), Directory: serverDirectory(srv.ID), Voter: srv.Voter,
+			Node: nodeIDFromServerID(srv.ID), Directory: directoryIDFromServerID(srv.ID), Voter: srv.Voter,
 			LogEnd: -1, FetchedMs: wall(p.Contact), CaughtUpMs: wall(p.CaughtUp),
 		}
 		if r.Directory == n.dir.DirectoryID {

@@ -97,7 +97,7 @@ func (d *directory) check(node cluster.BrokerID) error {
 	}
 	data, err := disk.ReadFile(d.fs, path.Join(d.path, metaName))
 	if errors.Is(err, os.ErrNotExist) {
-		return d.checkFresh()
+		return d.checkHasNoMetadata()
 	}
 	if err != nil {
 		return &DirError{Dir: d.path, Reason: fmt.Sprintf("%s cannot be read: %v", metaName, err), Cause: err}
@@ -135,8 +135,8 @@ func (d *directory) findKafkaFile() (string, bool) {
 	return "", false
 }
 
-// checkFresh refuses a directory that has metadata but no meta.properties.
-func (d *directory) checkFresh() error {
+// checkHasNoMetadata refuses a directory that has metadata but no meta.properties.
+func (d *directory) checkHasNoMetadata() error {
 	for _, name := range storeDirNames {
 		if _, err := d.fs.Stat(path.Join(d.path, name)); err == nil {
 			e := d.refuse(ErrWiped, "it holds %s/ but %s is missing", name, metaName)

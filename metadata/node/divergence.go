@@ -18,16 +18,16 @@ import (
 )
 
 const (
-	// checkedRaftStream names a Raft stream that begins with the accepting node's state.History, to detect diverged metadata.
-	checkedRaftStream = "raft.checked"
-	historyMaxBytes   = 1 << 20
+	// historyCheckedRaftStream names a Raft stream that begins with the accepting node's state.History, to detect diverged metadata.
+	historyCheckedRaftStream = "raft.checked"
+	historyMaxBytes          = 1 << 20
 	// divergedFileName is the marker file of a directory whose metadata has diverged from the cluster's. It prevents
 	// startup even when no controller is running. It contains the reason, and is removed when a rejoin completes.
 	divergedFileName = "diverged"
 )
 
-// serveCheckedStream accepts a checkedRaftStream.
-func (s *raftStreamLayer) serveCheckedStream(c net.Conn, from peer.Identity) {
+// serveHistoryCheckedStream accepts a historyCheckedRaftStream.
+func (s *raftStreamLayer) serveHistoryCheckedStream(c net.Conn, from peer.Identity) {
 	history, _ := json.Marshal(s.n.state.History()) // numbers always encode
 	if _, err := c.Write(history); err != nil {
 		_ = c.Close()
@@ -36,10 +36,10 @@ func (s *raftStreamLayer) serveCheckedStream(c net.Conn, from peer.Identity) {
 	s.serve(c, from)
 }
 
-// openCheckedRaftStream opens a stream for Raft, and returns the history of the node at its other
+// openRaftStreamAndReadHistory opens a stream for Raft, and returns the history of the node at its other
 // end. That is unknown for a node of an older release.
-func (n *Node) openCheckedRaftStream(ctx context.Context, to peer.Endpoint) (c net.Conn, found peer.Identity, h state.History, err error) {
-	c, found, err = n.cfg.Mesh.Open(ctx, to, checkedRaftStream)
+func (n *Node) openRaftStreamAndReadHistory(ctx context.Context, to peer.Endpoint) (c net.Conn, found peer.Identity, h state.History, err error) {
+	c, found, err = n.cfg.Mesh.Open(ctx, to, historyCheckedRaftStream)
 	if errors.Is(err, peer.ErrNotServed) {
 		var plain net.Conn
 		if plain, found, err = n.cfg.Mesh.Open(ctx, to, raftStream); err != nil {
@@ -47,7 +47,7 @@ func (n *Node) openCheckedRaftStream(ctx context.Context, to peer.Endpoint) (c n
 		}
 		// The peer may just have been starting up, so retry: it enables history-checked streams before plain ones.
 		var again peer.Identity
-		if c, again, err = n.cfg.Mesh.Open(ctx, to, checkedRaftStream); errors.Is(err, peer.ErrNotServed) {
+		if c, again, err = n.cfg.Mesh.Open(ctx, to, historyCheckedRaftStream); errors.Is(err, peer.ErrNotServed) {
 			return plain, found, h, nil
 		}
 		_, found = plain.Close(), again
@@ -85,8 +85,8 @@ func (n *Node) disconnectDiverged(id cluster.BrokerID) error {
 	return err
 }
 
-// errOutvoted means that a node must discard its metadata, because most voters have another history.
-var errOutvoted = errors.New("the node's metadata has diverged from that of most voters")
+// errDivergedFromMajority means that a node must discard its metadata, because most voters have another history.
+var errDivergedFromMajority = errors.New("the node's metadata has diverged from that of most voters")
 
 // checkJoinerHistory compares a joining node's history with this controller's. The controller may be
 // the one that has diverged, so only a majority of the voters overrules the node.
@@ -109,16 +109,16 @@ func (n *Node) checkJoinerHistory(req *joinRequest) error {
 			}
 		}
 	}
-	if outvoted(agreeing, len(voters), req.Voters) {
-		return errOutvoted
+	if majorityOverrulesNode(agreeing, len(voters), req.Voters) {
+		return errDivergedFromMajority
 	}
 	return err
 }
 
-// outvoted reports whether enough voters agree with the controller to overrule a diverged node. theirs
+// majorityOverrulesNode reports whether enough voters agree with the controller to overrule a diverged node. theirs
 // is that node's own voter list. Either side may be a backup from before the cluster grew, so a
 // controller that has no more voters than the node also needs a majority of the node's voters.
-func outvoted(agreeing []cluster.BrokerID, voters int, theirs []cluster.BrokerID) bool {
+func majorityOverrulesNode(agreeing []cluster.BrokerID, voters int, theirs []cluster.BrokerID) bool {
 	shared := slices.DeleteFunc(slices.Clone(theirs), func(id cluster.BrokerID) bool { return !slices.Contains(agreeing, id) })
 	return 2*len(agreeing) > voters && (voters > len(theirs) || 2*len(shared) > len(theirs))
 }

@@ -105,7 +105,7 @@ func (n *Node) describeMoves(ctx context.Context) (request.Result, error) {
 
 // runVoteTransfers replaces drained voters with other nodes while this node is the controller.
 func (n *Node) runVoteTransfers(ctx context.Context) {
-	ticker := time.NewTicker(retryEvery)
+	ticker := time.NewTicker(joinRetryInterval)
 	defer ticker.Stop()
 	for {
 		select {
@@ -116,15 +116,15 @@ func (n *Node) runVoteTransfers(ctx context.Context) {
 		if n.checkActiveController() != nil || len(n.Image().Movement().Drained) == 0 {
 			continue
 		}
-		if err := n.withMembershipLock(ctx, n.transferDrainedVote); err != nil && !errors.Is(err, errNotActive) && ctx.Err() == nil {
+		if err := n.withMembershipLock(ctx, n.replaceDrainedVoter); err != nil && !errors.Is(err, errNotActive) && ctx.Err() == nil {
 			n.warn("the vote of a drained node has not been handed over yet: " + err.Error())
 		}
 	}
 }
 
-// transferDrainedVote promotes an observer and then demotes a drained voter. A running node keeps its vote until
+// replaceDrainedVoter promotes an observer and then demotes a drained voter. A running node keeps its vote until
 // it has no replicas, so an early cancel changes no voter. The caller holds the membership lock.
-func (n *Node) transferDrainedVote(ctx context.Context) error {
+func (n *Node) replaceDrainedVoter(ctx context.Context) error {
 	img, r := n.Image(), n.raftMembers()
 	b := r.planVoteTransfer(img.Movement().Drained)
 	s, due := b.leaving.find(func(s raftMember) bool { return !s.live })

@@ -90,7 +90,7 @@ func (n *Node) CatchUp(ctx context.Context) error {
 // channel that is closed when it changes.
 func (n *Node) Controller() (cluster.BrokerID, <-chan struct{}) {
 	changed := n.quorum.LeaderChanged()
-	return serverNode(n.quorum.Leader()), changed
+	return nodeIDFromServerID(n.quorum.Leader()), changed
 }
 
 // isIdempotent reports whether carrying req out twice has the same effect as once.
@@ -220,7 +220,7 @@ func (n *Node) serveForwarded() {
 	peer.Handle(n.cfg.Mesh, methodQuorumView, peer.Controller, n.serveQuorumView)
 	n.live.wg.Go(n.live.run)
 	if n.reachable() {
-		n.live.wg.Go(func() { n.resignWhenUnfit(n.live.ctx) })
+		n.live.wg.Go(func() { n.resignControllerWhenUnhealthy(n.live.ctx) })
 		n.live.wg.Go(func() { n.runVoteTransfers(n.live.ctx) })
 	}
 }

@@ -15,8 +15,8 @@ import (
 const (
 	// joinTimeout bounds one request to join, and one wait to catch up.
 	joinTimeout = 30 * time.Second
-	// announceEvery is how often a member repeats its join request to the controller.
-	announceEvery = 2 * time.Second
+	// joinRequestRepeatInterval is how often a member repeats its join request to the controller.
+	joinRequestRepeatInterval = 2 * time.Second
 	// initialVotersTimeout bounds how long a cluster's first node waits for the other voters to join.
 	initialVotersTimeout = 15 * time.Second
 )
@@ -46,7 +46,7 @@ func (n *Node) findCluster(ctx context.Context) error {
 	joinsOnly := len(n.cfg.Broker.BootstrapServers) > 0
 	n.members.mu.Lock()
 	if n.members.self.Founder = ""; err == nil {
-		n.members.self.Founder = v.allowedFounder()
+		n.members.self.Founder = v.processAllowedToCreateCluster()
 	}
 	n.members.mu.Unlock()
 	controller, known := v.controller()
@@ -54,10 +54,10 @@ func (n *Node) findCluster(ctx context.Context) error {
 	case err != nil:
 		return err
 	case known:
-		return n.applyToJoin(ctx, controller)
+		return n.requestJoinPermission(ctx, controller)
 	case v.self.ClusterID != "" || len(v.members()) > 0:
 		return errors.New("the cluster has no controller, which needs a majority of the voters with their metadata" + v.describeProblems())
-	case joinsOnly && v.reachedOnlySelf() && n.cfg.Broker.HasRole(config.RoleController), !joinsOnly && v.mayFoundCluster():
+	case joinsOnly && v.reachedOnlySelf() && n.cfg.Broker.HasRole(config.RoleController), !joinsOnly && v.mayCreateCluster():
 		return n.dir.initNewCluster(n.id)
 	case joinsOnly:
 		return errors.New("controller.quorum.bootstrap.servers only joins a running cluster, a new one needs controller.quorum.voters instead" + v.describeProblems())
@@ -65,9 +65,9 @@ func (n *Node) findCluster(ctx context.Context) error {
 	return errors.New("a new cluster forms once every node in controller.quorum.voters has started" + v.describeProblems())
 }
 
-// applyToJoin asks whether this node may join, before anything is written on either side.
-func (n *Node) applyToJoin(ctx context.Context, controller peer.Endpoint) (err error) {
-	req := joinRequest{Stage: stageApplying}
+// requestJoinPermission asks whether this node may join, before anything is written on either side.
+func (n *Node) requestJoinPermission(ctx context.Context, controller peer.Endpoint) (err error) {
+	req := joinRequest{Stage: stageRequestingPermission}
 	reply, err := n.askToJoin(ctx, controller, req)
 	if err != nil {
 		return err
@@ -160,7 +160,7 @@ func (n *Node) joinAndCatchUp(ctx context.Context) error {
 		if err := n.announceToController(ctx, stageFollowing, n.probeAndCheckIdentity); err != nil {
 			return err
 		}
-		bounded, cancel := context.WithTimeout(ctx, 2*announceEvery)
+		bounded, cancel := context.WithTimeout(ctx, 2*joinRequestRepeatInterval)
 		defer cancel()
 		if err := n.CatchUp(bounded); err != nil {
 			return fmt.Errorf("catching up with the cluster's metadata: %w", err)
@@ -172,9 +172,9 @@ func (n *Node) joinAndCatchUp(ctx context.Context) error {
 	})
 }
 
-// runAnnouncements repeats this node's join request until the node closes. A new controller thereby
+// repeatJoinRequests repeats this node's join request until the node closes. A new controller thereby
 // finishes the changes of membership that its predecessor began.
-func (n *Node) runAnnouncements() {
+func (n *Node) repeatJoinRequests() {
 	ctx := n.members.ctx
 	look := func(ctx context.Context) (*probeRound, error) { return n.probeNodes(ctx), nil }
 	for failures := 0; ; {
@@ -183,7 +183,7 @@ func (n *Node) runAnnouncements() {
 		case <-ctx.Done():
 			return
 		case <-n.quorum.LeaderChanged():
-		case <-time.After(announceEvery):
+		case <-time.After(joinRequestRepeatInterval):
 		}
 		if !n.Image().Clustered() {
 			continue

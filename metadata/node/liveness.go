@@ -124,7 +124,7 @@ func (v *livenessMonitor) watchNode(ctx context.Context, to peer.Endpoint) {
 		})
 		if isConnectionRefused(err) {
 			for _, other := range v.n.otherEndpoints() {
-				v.pingPending(other.Node, time.Now()) // livenessEvidence.incarnationEnded needs a fresh echo from each node
+				v.pingAndReportAwaitingReply(other.Node, time.Now()) // livenessEvidence.incarnationEnded needs a fresh echo from each node
 			}
 		}
 		if died {
@@ -165,7 +165,7 @@ func (v *livenessMonitor) holdPresenceStream(ctx context.Context, to peer.Endpoi
 	if unnoticed {
 		v.onNodeDied(to.Node)
 	}
-	v.readEchoes(to.Node, c)
+	v.readPingReplies(to.Node, c)
 	return nil
 }
 
@@ -220,8 +220,8 @@ func (v *livenessMonitor) recordRequest(req request.Request) {
 // it fences dead brokers. Only a broker that has sent one can be elected.
 const firstHeartbeatsTimeout = 100 * time.Millisecond
 
-// fenceDead fences the brokers whose process has ended.
-func (l *controllerLoop) fenceDead() {
+// fenceDeadBrokers fences the brokers whose process has ended.
+func (l *controllerLoop) fenceDeadBrokers() {
 	img := l.state.Image()
 	if !l.ctrl.Active() || !img.Clustered() {
 		return

@@ -11,10 +11,10 @@ import (
 )
 
 const (
-	// echoValidFor is how long a ping reply counts as proof that a node is alive. It limits the ping rate.
-	echoValidFor = 2 * time.Millisecond
-	// echoTimeout is how long an unanswered ping delays clients.
-	echoTimeout = 50 * time.Millisecond
+	// pingReplyValidFor is how long a ping reply counts as proof that a node is alive. It limits the ping rate.
+	pingReplyValidFor = 2 * time.Millisecond
+	// pingReplyTimeout is how long an unanswered ping delays clients.
+	pingReplyTimeout = 50 * time.Millisecond
 )
 
 // AwaitFailover waits while the image names a leader that seems to have just died,
@@ -25,9 +25,9 @@ func (n *Node) AwaitFailover(ctx context.Context) {
 		moved, echoed := n.indexAdvanced.next(), n.live.echoes.next()
 		img, unsure := n.Image(), false
 		for _, b := range img.Brokers() {
-			silent := !b.Fenced && n.live.pingPending(b.ID, began)
+			silent := !b.Fenced && n.live.pingAndReportAwaitingReply(b.ID, began)
 			e := n.live.evidenceFor(b.ID)
-			unsure = unsure || silent || time.Since(e.closed) < failoverWindow && e.mayHaveEnded(b.Incarnation) && leadsAny(img, b.ID)
+			unsure = unsure || silent || time.Since(e.closed) < failoverWindow && e.mayHaveEnded(b.Incarnation) && leadsAnyPartition(img, b.ID)
 		}
 		if !unsure {
 			return
@@ -44,7 +44,7 @@ func (n *Node) AwaitFailover(ctx context.Context) {
 	}
 }
 
-func leadsAny(img *image.Image, id cluster.BrokerID) bool {
+func leadsAnyPartition(img *image.Image, id cluster.BrokerID) bool {
 	for topic := range img.Topics() {
 		if slices.ContainsFunc(topic.Partitions, func(p *image.Partition) bool { return p.Leader == id }) {
 			return true
@@ -53,19 +53,19 @@ func leadsAny(img *image.Image, id cluster.BrokerID) bool {
 	return false
 }
 
-// pingPending pings a node unless it has replied recently, and reports whether the caller should wait
+// pingAndReportAwaitingReply pings a node unless it has replied recently, and reports whether the caller should wait
 // for the reply. At most one ping is outstanding. The ping is needed because the kernel closes a dead
 // process's sockets one by one, so a client often notices the death before this node does.
-func (v *livenessMonitor) pingPending(id cluster.BrokerID, asked time.Time) (waits bool) {
+func (v *livenessMonitor) pingAndReportAwaitingReply(id cluster.BrokerID, asked time.Time) (waits bool) {
 	var ping net.Conn
 	v.update(id, func(e *livenessEvidence) {
-		if !e.open || asked.Sub(e.echoed) < echoValidFor {
+		if !e.open || asked.Sub(e.echoed) < pingReplyValidFor {
 			return
 		}
 		if e.pinged.IsZero() {
 			e.pinged, ping = time.Now(), v.streams[id]
 		}
-		waits = time.Since(e.pinged) < echoTimeout
+		waits = time.Since(e.pinged) < pingReplyTimeout
 	})
 	if ping != nil {
 		_, _ = ping.Write([]byte{0}) // the reader notices a failure
@@ -73,8 +73,8 @@ func (v *livenessMonitor) pingPending(id cluster.BrokerID, asked time.Time) (wai
 	return waits
 }
 
-// readEchoes returns when a node's presence stream ends.
-func (v *livenessMonitor) readEchoes(id cluster.BrokerID, c net.Conn) {
+// readPingReplies returns when a node's presence stream ends.
+func (v *livenessMonitor) readPingReplies(id cluster.BrokerID, c net.Conn) {
 	for b := make([]byte, 1); ; v.echoes.wake() {
 		if _, err := c.Read(b); err != nil {
 			return

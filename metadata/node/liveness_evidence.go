@@ -10,13 +10,13 @@ import (
 )
 
 const (
-	// A node is down once it has refused refusalsMin connections in a row, over at
+	// A node is down once it has refused refusedConnectionsUntilDown connections in a row, over at
 	// least refusalWindow.
-	refusalsMin   = 3
-	refusalWindow = 100 * time.Millisecond
-	// unseenRefusalWindow replaces refusalWindow for a node that this process never reached.
+	refusedConnectionsUntilDown = 3
+	refusalWindow               = 100 * time.Millisecond
+	// neverReachedNodeRefusalWindow replaces refusalWindow for a node that this process never reached.
 	// It may be starting together with this one.
-	unseenRefusalWindow = time.Second
+	neverReachedNodeRefusalWindow = time.Second
 )
 
 // livenessEvidence is what this node has observed of whether another node's process runs. It is pure.
@@ -57,11 +57,11 @@ func (e *livenessEvidence) recordDialFailure(err error, now time.Time) bool {
 	if e.refusals++; e.refusals == 1 {
 		e.firstRefusal = now
 	}
-	window := unseenRefusalWindow
+	window := neverReachedNodeRefusalWindow
 	if e.everConnected() {
 		window = refusalWindow
 	}
-	if !e.downSince.IsZero() || e.refusals < refusalsMin || now.Sub(e.firstRefusal) < window {
+	if !e.downSince.IsZero() || e.refusals < refusedConnectionsUntilDown || now.Sub(e.firstRefusal) < window {
 		return false
 	}
 	e.downSince = now

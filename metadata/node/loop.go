@@ -150,7 +150,7 @@ func (l *controllerLoop) run() {
 			l.tick()
 		case <-died:
 			died = l.live.deaths.next()
-			l.fenceDead()
+			l.fenceDeadBrokers()
 		case <-changed:
 		case <-l.stop:
 			l.drain()
@@ -169,7 +169,7 @@ func (l *controllerLoop) handle(c *pendingRequest) {
 	default:
 		l.proposeOutput(l.ctrl.Handle(c.req, l.now()), c)
 		if _, ok := c.req.(request.Heartbeat); ok {
-			l.fenceDead() // every live broker may have sent its first heartbeat now
+			l.fenceDeadBrokers() // every live broker may have sent its first heartbeat now
 		}
 	}
 }
@@ -227,7 +227,7 @@ func (l *controllerLoop) activateController(b startBarrierResult) {
 func (l *controllerLoop) tick() {
 	l.missesHeartbeats.Store(l.ctrl.MissesHeartbeats(l.now()))
 	if l.ctrl.Active() {
-		l.fenceDead()
+		l.fenceDeadBrokers()
 		l.proposeOutput(l.ctrl.Tick(l.now()), nil)
 	} else if l.leadership.Leader {
 		l.requestStartBarrier()
@@ -239,7 +239,7 @@ func (l *controllerLoop) proposeOutput(out controller.Output, c *pendingRequest)
 	if out.Plan != nil {
 		l.wg.Go(func() {
 			select {
-			case l.planned <- out.Plan(l.askSizes):
+			case l.planned <- out.Plan(l.fetchPartitionSizes):
 			case <-l.stopped:
 			}
 		})
@@ -273,8 +273,8 @@ func (l *controllerLoop) proposeOutput(out controller.Output, c *pendingRequest)
 	}
 }
 
-// askSizes fetches partition sizes from the brokers. It runs on its own goroutine, and gives up when the loop stops.
-func (l *controllerLoop) askSizes() request.Sizes {
+// fetchPartitionSizes fetches partition sizes from the brokers. It runs on its own goroutine, and gives up when the loop stops.
+func (l *controllerLoop) fetchPartitionSizes() request.Sizes {
 	ask := l.live.n.cfg.MoveSizes
 	if ask == nil {
 		return nil

@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// retryEvery is the pause between two attempts to found or join a cluster.
-	retryEvery = 200 * time.Millisecond
+	// joinRetryInterval is the pause between two attempts to found or join a cluster.
+	joinRetryInterval = 200 * time.Millisecond
 	// logRepeatInterval is how often the log repeats a problem that lasts.
 	logRepeatInterval = time.Minute
 )
@@ -99,7 +99,7 @@ func (n *Node) serveMembershipCalls() {
 		c.Listeners = append(c.Listeners, l.Name)
 	}
 	n.members.self = c
-	peer.Handle(n.cfg.Mesh, helloMethod, peer.Controller, n.serveHello)
+	peer.Handle(n.cfg.Mesh, helloMethod, peer.Controller, n.serveNodeInfoExchange)
 	peer.Handle(n.cfg.Mesh, joinMethod, peer.Controller, n.serveJoin)
 	peer.Handle(n.cfg.Mesh, describeMethod, peer.Controller, n.serveDescribe)
 }
@@ -146,7 +146,7 @@ func (n *Node) retryStartupStep(ctx context.Context, step func(context.Context) 
 			n.log.Info("waiting for the cluster", "reason", text)
 		}
 		select {
-		case <-time.After(backoff.Pause(failures, retryEvery/16, retryEvery)):
+		case <-time.After(backoff.Pause(failures, joinRetryInterval/16, joinRetryInterval)):
 		case <-m.infoChanged:
 			failures = 0
 		case <-ctx.Done():

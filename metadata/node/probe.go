@@ -83,8 +83,8 @@ func (n *Node) localInfo() nodeInfo {
 	return c
 }
 
-// serveHello stores the caller's node info and answers with this node's.
-func (n *Node) serveHello(_ context.Context, _ peer.Identity, c nodeInfo) (nodeInfo, error) {
+// serveNodeInfoExchange stores the caller's node info and answers with this node's.
+func (n *Node) serveNodeInfoExchange(_ context.Context, _ peer.Identity, c nodeInfo) (nodeInfo, error) {
 	if c.Node.ID == n.id {
 		return n.localInfo(), nil
 	}
@@ -152,7 +152,7 @@ func (n *Node) probeNodes(ctx context.Context) *probeRound {
 	n.members.mu.Lock()
 	defer n.members.mu.Unlock()
 	for _, id := range slices.Sorted(maps.Keys(n.members.receivedInfos)) {
-		if c := n.members.receivedInfos[id]; time.Since(c.received) < helloTimeout+2*retryEvery {
+		if c := n.members.receivedInfos[id]; time.Since(c.received) < helloTimeout+2*joinRetryInterval {
 			v.callers = append(v.callers, c)
 		}
 	}

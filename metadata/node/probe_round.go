@@ -204,9 +204,9 @@ func (v *probeRound) voterInfo(id cluster.BrokerID) nodeInfo {
 	return nodeInfo{}
 }
 
-// allowedFounder returns the process that this node allows to create the cluster. That is the voter with the lowest id,
+// processAllowedToCreateCluster returns the process that this node allows to create the cluster. That is the voter with the lowest id,
 // provided that it is configured with the same voters and no probed node already belongs to a cluster.
-func (v *probeRound) allowedFounder() string {
+func (v *probeRound) processAllowedToCreateCluster() string {
 	if v.self.ClusterID != "" || !v.self.isConfiguredVoter() || len(v.members()) > 0 {
 		return ""
 	}
@@ -216,9 +216,9 @@ func (v *probeRound) allowedFounder() string {
 	return ""
 }
 
-// mayFoundCluster reports whether this node may create a new cluster: it must be the voter with the
+// mayCreateCluster reports whether this node may create a new cluster: it must be the voter with the
 // lowest id, and every other voter must have no metadata and must have approved this process (D6).
-func (v *probeRound) mayFoundCluster() bool {
+func (v *probeRound) mayCreateCluster() bool {
 	return v.self.ClusterID == "" && len(v.members()) == 0 && v.self.isConfiguredVoter() && v.self.Voters[0] == v.self.Node.ID &&
 		!slices.ContainsFunc(v.self.Voters[1:], func(id cluster.BrokerID) bool { return v.voterInfo(id).Founder != v.self.Process })
 }

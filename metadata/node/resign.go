@@ -12,14 +12,14 @@ import (
 	"strandline/internal/peer"
 )
 
-// slowBarriersMax is how many Raft barriers in a row may take a quarter of the session
+// slowBarriersBeforeResigning is how many Raft barriers in a row may take a quarter of the session
 // timeout. Beyond that, heartbeats are answered too late to renew the brokers' leases.
-const slowBarriersMax = 3
+const slowBarriersBeforeResigning = 3
 
-// resignWhenUnfit nominates a successor when this controller's disk fails or other nodes cannot
+// resignControllerWhenUnhealthy nominates a successor when this controller's disk fails or other nodes cannot
 // reach it. Raft would keep it as leader, since Raft's heartbeats need only outgoing connections
 // and no disk. The same holds for a nomination, whereas Raft's leadership transfer needs the disk.
-func (n *Node) resignWhenUnfit(ctx context.Context) {
+func (n *Node) resignControllerWhenUnhealthy(ctx context.Context) {
 	session := n.cfg.Broker.SessionTimeout
 	every := min(max(session/16, probeEvery), probeTimeout/2)
 	for fit := time.Now(); ; {
@@ -30,7 +30,7 @@ func (n *Node) resignWhenUnfit(ctx context.Context) {
 		if own.Condition != cluster.Unhealthy {
 			fit = time.Now()
 		}
-		failing := own.Condition == cluster.Unhealthy || own.Condition == cluster.Degraded && n.loop.barriers.slow.Load() >= slowBarriersMax
+		failing := own.Condition == cluster.Unhealthy || own.Condition == cluster.Degraded && n.loop.barriers.slow.Load() >= slowBarriersBeforeResigning
 		if own.Leader != n.id || own.Retiring || !failing && !n.loop.missesHeartbeats.Load() {
 			continue
 		}

@@ -48,7 +48,7 @@ func (n *Node) Start(ctx context.Context, logDirsClusterID string) error {
 		return n.dir.refuse(ErrForeignDirectory, "%s names cluster.id %s, its contents are of %s", metaName, n.dir.ClusterID, id)
 	}
 	if n.reachable() {
-		n.members.wg.Go(n.runAnnouncements)
+		n.members.wg.Go(n.repeatJoinRequests)
 	}
 	n.log.Info("metadata ready", "cluster.id", n.dir.ClusterID, "index", n.Image().Index(),
 		"topics", n.Image().TopicCount(), "took", time.Since(began))
@@ -67,7 +67,7 @@ func (n *Node) startRaftAndController() error {
 	n.serveForwarded()
 	n.members.running.Store(true)
 	if n.cfg.Mesh != nil {
-		n.cfg.Mesh.HandleStream(checkedRaftStream, peer.Controller, n.members.streams.serveCheckedStream)
+		n.cfg.Mesh.HandleStream(historyCheckedRaftStream, peer.Controller, n.members.streams.serveHistoryCheckedStream)
 		n.cfg.Mesh.HandleStream(raftStream, peer.Controller, n.members.streams.serve)
 	}
 	return nil
@@ -109,7 +109,7 @@ func (n *Node) prepareDirectory(ctx context.Context, logsID string) error {
 		}
 	}
 	if !resumed {
-		if err := n.foundOrJoinCluster(ctx); err != nil {
+		if err := n.createOrJoinCluster(ctx); err != nil {
 			return err
 		}
 	}
@@ -121,8 +121,8 @@ func (n *Node) prepareDirectory(ctx context.Context, logsID string) error {
 	return nil
 }
 
-// foundOrJoinCluster founds or joins a cluster, for a node without metadata.
-func (n *Node) foundOrJoinCluster(ctx context.Context) (err error) {
+// createOrJoinCluster founds or joins a cluster, for a node without metadata.
+func (n *Node) createOrJoinCluster(ctx context.Context) (err error) {
 	if len(n.cfg.Broker.Peers()) == 0 && n.dir.fresh {
 		err = n.dir.initNewCluster(n.id)
 	} else {

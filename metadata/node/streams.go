@@ -84,7 +84,7 @@ func (s *raftStreamLayer) Dial(server string, _ time.Duration) (net.Conn, error)
 }
 
 func (s *raftStreamLayer) dial(server string) (*raftConn, error) {
-	id := serverNode(server)
+	id := nodeIDFromServerID(server)
 	err := fmt.Errorf("no address is known for node %d", id)
 	for _, address := range s.n.addresses(id) {
 		var c *raftConn
@@ -98,7 +98,7 @@ func (s *raftStreamLayer) dial(server string) (*raftConn, error) {
 func (s *raftStreamLayer) open(server string, to peer.Endpoint) (*raftConn, error) {
 	ctx, cancel := context.WithTimeout(s.ctx, dialTimeout)
 	defer cancel()
-	raw, found, history, err := s.n.openCheckedRaftStream(ctx, to)
+	raw, found, history, err := s.n.openRaftStreamAndReadHistory(ctx, to)
 	if err != nil {
 		return nil, err
 	}

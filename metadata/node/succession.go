@@ -25,7 +25,7 @@ func (n *Node) voterServers() map[cluster.BrokerID]string {
 	servers, _ := n.quorum.Servers()
 	for _, s := range servers {
 		if s.Voter {
-			voters[serverNode(s.ID)] = s.ID
+			voters[nodeIDFromServerID(s.ID)] = s.ID
 		}
 	}
 	return voters
@@ -45,7 +45,7 @@ func (n *Node) triggerEarlyElection(ctx context.Context, dead cluster.BrokerID) 
 		asking, cancel := context.WithTimeout(ctx, quorumViewTimeout)
 		others := n.collectQuorumViews(asking, quorumViewQuery{}, func(id cluster.BrokerID) bool { return id != dead && voters[id] != "" })
 		cancel()
-		if id, ok := chooseNominee(n.localQuorumView(n.id), others, len(voters)); ok {
+		if id, ok := chooseElectionCandidate(n.localQuorumView(n.id), others, len(voters)); ok {
 			err := n.quorum.Nominate(voters[id])
 			n.log.Debug("called an early election", "dead", dead, "candidate", id, "err", err)
 			return
@@ -54,10 +54,10 @@ func (n *Node) triggerEarlyElection(ctx context.Context, dead cluster.BrokerID) 
 	}
 }
 
-// chooseNominee returns the voter that this node should ask to start an election, if any. A majority must have
+// chooseElectionCandidate returns the voter that this node should ask to start an election, if any. A majority must have
 // lost contact with the same leader, so that one broken link cannot depose it. The candidate is the voter with
 // the longest log. Only the voter with the second longest log nominates it, so that the vote does not split.
-func chooseNominee(own quorumView, others []quorumView, voters int) (cluster.BrokerID, bool) {
+func chooseElectionCandidate(own quorumView, others []quorumView, voters int) (cluster.BrokerID, bool) {
 	leaderless := slices.DeleteFunc(append(slices.Clone(others), own), func(o quorumView) bool {
 		return !o.LeaderLost || o.Leader != own.Leader || o.Term != own.Term
 	})

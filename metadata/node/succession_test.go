@@ -27,7 +27,7 @@ func TestNominee(t *testing.T) {
 		"another term":            {short, later, 3, cluster.NoBroker},
 		"no majority":             {short, long, 4, cluster.NoBroker},
 	} {
-		got, _ := chooseNominee(c.own, []quorumView{c.other}, c.voters)
+		got, _ := chooseElectionCandidate(c.own, []quorumView{c.other}, c.voters)
 		require.Equal(t, c.want, got, name)
 	}
 }

@@ -22,12 +22,12 @@ func (n *Node) raftMembers() (r raftMembers) {
 	servers, _ := n.quorum.Servers() // reads memory and does not fail
 	img := n.Image()
 	for _, srv := range servers {
-		s := raftMember{server: srv.ID, node: serverNode(srv.ID), voter: srv.Voter}
+		s := raftMember{server: srv.ID, node: nodeIDFromServerID(srv.ID), voter: srv.Voter}
 		p, own := n.quorum.Progress(srv.ID), srv.ID == serverID(n.id, n.dir.DirectoryID)
 		s.live = own || !p.Failing && time.Since(p.Contact) < contactTimeout
 		s.caughtUp = own || s.live && time.Since(p.CaughtUp) < contactTimeout
 		record, _ := img.Node(s.node)
-		s.obsolete = !own && record.Directory != serverDirectory(srv.ID)
+		s.obsolete = !own && record.Directory != directoryIDFromServerID(srv.ID)
 		s.demoted, s.hasControllerRole = record.Demoted, slices.Contains(record.Roles, config.RoleController)
 		r = append(r, s)
 	}
@@ -81,7 +81,7 @@ func (n *Node) commitMemberChange(what memberChange, s raftMember) error {
 	if what != removeMember {
 		delete(m.replacedVoters, s.node)
 	}
-	n.log.Info(text, "node", s.node, "directory", serverDirectory(s.server).String(), "voters", formatIDs(n.raftMembers().voterIDs()))
+	n.log.Info(text, "node", s.node, "directory", directoryIDFromServerID(s.server).String(), "voters", formatIDs(n.raftMembers().voterIDs()))
 	return nil
 }
 
@@ -101,16 +101,16 @@ func (n *Node) changeMembers(ctx context.Context, req request.Request) (bool, er
 	return false, nil
 }
 
-var errBehind = errors.New("the node is behind")
+var errNodeNotCaughtUp = errors.New("the node is behind")
 
 // addVoter waits until the node has caught up, and then promotes it.
 func (n *Node) addVoter(ctx context.Context, req request.AddVoter) error {
 	for {
 		err := n.withMembershipLock(ctx, func(ctx context.Context) error { return n.promoteOnRequest(ctx, req) })
-		if !errors.Is(err, errBehind) {
+		if !errors.Is(err, errNodeNotCaughtUp) {
 			return err
 		}
-		if !chans.Sleep(ctx, retryEvery) {
+		if !chans.Sleep(ctx, joinRetryInterval) {
 			return fmt.Errorf("node %d has not caught up with the metadata: %w", req.Node, ctx.Err())
 		}
 	}
@@ -130,7 +130,7 @@ func (n *Node) promoteOnRequest(ctx context.Context, req request.AddVoter) error
 	case !s.hasControllerRole:
 		return request.Refuse(request.ErrInvalidRequest, "Node %d lacks the controller role. Add it to process.roles and restart the node.", id)
 	case !s.caughtUp:
-		return errBehind
+		return errNodeNotCaughtUp
 	}
 	if req.Address != "" && !sameAddress(req.Address, record.Address) {
 		return request.Refuse(request.ErrInvalidRequest, "Node %d has its controller listener at %s, not %s.", id, record.Address, req.Address)
@@ -155,8 +155,8 @@ func (n *Node) removeVoter(ctx context.Context, req request.RemoveVoter) error {
 	switch {
 	case !ok:
 		return request.Refuse(request.ErrUnknownVoter, "Node %d is not a voter. The voters are %s.", id, formatIDs(r.voterIDs()))
-	case !req.Directory.IsZero() && req.Directory != serverDirectory(s.server):
-		return request.Refuse(request.ErrUnknownVoter, "Voter %d has the metadata directory %s, not %s.", id, serverDirectory(s.server), req.Directory)
+	case !req.Directory.IsZero() && req.Directory != directoryIDFromServerID(s.server):
+		return request.Refuse(request.ErrUnknownVoter, "Voter %d has the metadata directory %s, not %s.", id, directoryIDFromServerID(s.server), req.Directory)
 	case len(r.voterIDs()) == 1:
 		return request.Refuse(request.ErrInvalidRequest, "Node %d is the only voter. Add another one first.", id)
 	case !r.hasMajorityWithout(s):

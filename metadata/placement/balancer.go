@@ -41,7 +41,7 @@ func (l *layout) newBalancer(parts []*plannedPartition, why Reason, allows func(
 	return f
 }
 
-func isEven(count, brokers []int) bool {
+func countsAreBalanced(count, brokers []int) bool {
 	by := func(a, b int) int { return count[a] - count[b] }
 	return len(brokers) == 0 || count[slices.MaxFunc(brokers, by)]-count[slices.MinFunc(brokers, by)] <= 1
 }
@@ -50,7 +50,7 @@ func isEven(count, brokers []int) bool {
 // broker with at least two fewer. ties orders brokers with equal counts.
 func (f *balancer) evenOut(count, ties []int) {
 	order, settled := slices.Clone(f.brokers), map[int]bool{}
-	for len(settled) < len(order) && !isEven(count, order) {
+	for len(settled) < len(order) && !countsAreBalanced(count, order) {
 		slices.SortFunc(order, func(a, b int) int { return cmp.Or(count[a]-count[b], ties[a]-ties[b], a-b) })
 		for _, from := range slices.Backward(order) {
 			if settled[from] {

@@ -126,8 +126,8 @@ func (pl *Planner) replicaCost(topic []brokerLoad, replicas []cluster.BrokerID, 
 
 func leaderCost(topic []brokerLoad, m *member) cost { return cost{topic[m.index].leaders, m.leaders} }
 
-// cheapest returns the allowed broker with the lowest cost, or nil.
-func (pl *Planner) cheapest(price func(*member) (c cost, allowed bool)) (best *member) {
+// lowestCostBroker returns the allowed broker with the lowest cost, or nil.
+func (pl *Planner) lowestCostBroker(price func(*member) (c cost, allowed bool)) (best *member) {
 	pl.rand.Shuffle(len(pl.members), func(i, j int) { pl.members[i], pl.members[j] = pl.members[j], pl.members[i] })
 	var lowest cost
 	for _, m := range pl.members {
@@ -208,7 +208,7 @@ func (pl *Planner) addCapacityCost(c cost, topic string, m *member, wanted int) 
 // chooseLeader returns a new partition's leader as a list of one, or nil if no running broker has room.
 func (pl *Planner) chooseLeader(topic string, wanted int) []cluster.BrokerID {
 	shares := pl.topicLoads(topic)
-	leader := pl.cheapest(func(m *member) (cost, bool) {
+	leader := pl.lowestCostBroker(func(m *member) (cost, bool) {
 		c := leaderCost(shares, m)
 		c[2] = m.replicas
 		c, fits := pl.addCapacityCost(c, topic, m, wanted)
@@ -231,7 +231,7 @@ func (pl *Planner) Grow(topic string, replicas []cluster.BrokerID, factor int) [
 func (pl *Planner) grow(topic string, replicas []cluster.BrokerID, factor int, downToo bool, wanted int) []cluster.BrokerID {
 	shares := pl.topicLoads(topic)
 	for len(replicas) < factor {
-		best := pl.cheapest(func(m *member) (cost, bool) {
+		best := pl.lowestCostBroker(func(m *member) (cost, bool) {
 			c, fits := pl.addCapacityCost(pl.replicaCost(shares, replicas, m), topic, m, wanted)
 			return c, fits && (m.Running || downToo) && !m.closed && !slices.Contains(replicas, m.ID)
 		})
@@ -271,7 +271,7 @@ func (pl *Planner) Resize(partitions []*Partition, factor int) {
 		pl.add(shares, brokerLoad{leaders: -1}, p.Replicas[0])
 		p.Replicas = grown[n]
 		for len(p.Replicas) > factor {
-			pl.shrink(shares, p)
+			pl.removeOneReplica(shares, p)
 		}
 		pl.add(shares, brokerLoad{leaders: 1}, p.Replicas[0])
 	}
@@ -288,8 +288,8 @@ func (pl *Planner) running(id cluster.BrokerID) bool {
 	return pl.byID[id] != nil && pl.byID[id].Running
 }
 
-// shrink removes one replica: one that is down or lagging if possible, otherwise the one with the highest placement cost.
-func (pl *Planner) shrink(topic []brokerLoad, p *Partition) {
+// removeOneReplica removes one replica: one that is down or lagging if possible, otherwise the one with the highest placement cost.
+func (pl *Planner) removeOneReplica(topic []brokerLoad, p *Partition) {
 	defects := func(id cluster.BrokerID) (n int) {
 		if !pl.running(id) {
 			n++

@@ -74,7 +74,7 @@ type Plan struct {
 // Drain plans only the moves that empty the leaving brokers.
 func Drain(members []Member, partitions []PlacedPartition, room Capacity) Plan {
 	l := newLayout(members, partitions, room)
-	return l.plan(l.evacuate())
+	return l.plan(l.emptyLeavingBrokers())
 }
 
 // Rebalance plans moves that empty the leaving brokers, spread each partition over the racks, and then balance each
@@ -83,13 +83,13 @@ func Drain(members []Member, partitions []PlacedPartition, room Capacity) Plan {
 // nothing improves. A second rebalance therefore moves nothing, unless the first has freed capacity on a full broker.
 func Rebalance(members []Member, partitions []PlacedPartition, room Capacity) Plan {
 	l := newLayout(members, partitions, room)
-	stuck := l.evacuate()
-	l.repeatUntilStable(l.spreadOverRacks, l.balanceTopics, l.balanceTotals)
+	stuck := l.emptyLeavingBrokers()
+	l.repeatUntilStable(l.spreadOverRacks, l.balanceTopics, l.balanceReplicaTotals)
 	l.repeatUntilStable(l.balanceLeaders, l.balanceTopicLeaders)
 	return l.plan(stuck)
 }
 
-func (l *layout) evacuate() (stuck []StuckReplica) {
+func (l *layout) emptyLeavingBrokers() (stuck []StuckReplica) {
 	for _, p := range l.parts {
 		for _, from := range p.on {
 			if p.Pinned || !l.members[from].Leaving {
@@ -127,14 +127,14 @@ func (l *layout) spreadOverRacks() {
 
 func (l *layout) balanceTopics() {
 	for _, t := range l.topics {
-		if !isEven(t.replicas, l.open) {
+		if !countsAreBalanced(t.replicas, l.open) {
 			l.newBalancer(t.parts, TopicBalance, l.mayMove).evenOut(t.replicas, l.total.replicas)
 		}
 	}
 }
 
-// balanceTotals moves a replica only to a broker that has fewer of its topic, so topics stay even.
-func (l *layout) balanceTotals() {
+// balanceReplicaTotals moves a replica only to a broker that has fewer of its topic, so topics stay even.
+func (l *layout) balanceReplicaTotals() {
 	l.newBalancer(l.partitionsBySize(), BrokerBalance, func(p *plannedPartition, from, to int) bool {
 		return p.topic.replicas[from] > p.topic.replicas[to] && l.mayMove(p, from, to)
 	}).evenOut(l.total.replicas, l.total.replicas)

@@ -40,10 +40,10 @@ func (q *Quorum) resetElectionBackoff() {
 	}
 }
 
-// setLeading lowers the Raft heartbeat rate while this server is the leader, since heartbeats are the
+// adjustHeartbeatRateForRole lowers the Raft heartbeat rate while this server is the leader, since heartbeats are the
 // main cost of an idle cluster. Raft derives the rate from the leader's own heartbeat timeout. The
 // followers' timeouts are unchanged, so they detect a lost leader just as quickly.
-func (q *Quorum) setLeading(leads bool) {
+func (q *Quorum) adjustHeartbeatRateForRole(leads bool) {
 	q.backoff.Lock()
 	defer q.backoff.Unlock()
 	q.backoff.leads = leads

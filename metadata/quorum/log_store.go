@@ -151,9 +151,9 @@ func (l *logStore) DeleteRange(low, high uint64) error {
 	return l.loadBounds()
 }
 
-// restartAt resets the log to start at a received snapshot, with an empty placeholder entry at the snapshot's
+// resetLogToSnapshot resets the log to start at a received snapshot, with an empty placeholder entry at the snapshot's
 // index (Q7). Raft never sends the placeholder to a follower, because that would need the preceding entry.
-func (l *logStore) restartAt(index, term uint64) error {
+func (l *logStore) resetLogToSnapshot(index, term uint64) error {
 	var at raft.Log
 	if l.GetLog(index, &at) == nil && at.Term == term {
 		return nil // the log agrees with the snapshot

@@ -68,9 +68,9 @@ func (l *raftLogger) With(args ...any) hclog.Logger {
 func (l *raftLogger) Named(string) hclog.Logger      { return l }
 func (l *raftLogger) ResetNamed(string) hclog.Logger { return l }
 
-// peerErrors are what Raft logs, many times a second, while another server is down or
+// unreachablePeerLogMessages are what Raft logs, many times a second, while another server is down or
 // stops in mid-request. The transport reports such a server once.
-var peerErrors = []string{
+var unreachablePeerLogMessages = []string{
 	"failed to accept connection", "failed to appendEntries to", "failed to decode incoming command",
 	"failed to flush response", "failed to heartbeat to", "failed to install snapshot", "failed to make requestVote RPC",
 	"failed to receive whole snapshot", "failed to send snapshot to", "peer has newer term, stopping replication",
@@ -87,5 +87,5 @@ func isRoutineLogLine(level hclog.Level, msg string, args []any) bool {
 		return ok && errors.Is(err, raft.ErrLogNotFound)
 	})
 	returned := msg == "failed to take snapshot" // Quorum.Snapshot returns this error to its caller
-	return level == hclog.Error && (trimmed || returned || slices.Contains(peerErrors, msg))
+	return level == hclog.Error && (trimmed || returned || slices.Contains(unreachablePeerLogMessages, msg))
 }

@@ -171,9 +171,9 @@ func (q *Quorum) open() (err error) {
 		return &CorruptError{Name: path.Join(q.cfg.Dir, "raft"), Cause: fmt.Errorf(
 			"the log ends at %d, but the state is of index %d: restore the directory from a backup", last, q.cfg.Machine.Applied())}
 	}
-	q.snaps.received = q.logs.restartAt
+	q.snaps.received = q.logs.resetLogToSnapshot
 	if meta.Received { // the node may have stopped between storing the snapshot and restarting the log
-		return q.logs.restartAt(meta.Index, meta.Term)
+		return q.logs.resetLogToSnapshot(meta.Index, meta.Term)
 	}
 	return nil
 }
@@ -271,7 +271,7 @@ func (q *Quorum) runLeadershipAndSnapshots() {
 	for {
 		select {
 		case leader := <-q.notify:
-			q.setLeading(leader)
+			q.adjustHeartbeatRateForRole(leader)
 			q.setLeadership(leader)
 		case <-q.due:
 			select {

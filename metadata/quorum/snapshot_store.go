@@ -180,12 +180,12 @@ func (s *snapshotStore) release(id string) {
 		delete(s.readers, id)
 	}
 	s.mu.Unlock()
-	s.reap()
+	s.removeOldSnapshots()
 }
 
-// reap removes all snapshots except the newest and those being read. Failed
+// removeOldSnapshots removes all snapshots except the newest and those being read. Failed
 // removals are retried after the next snapshot.
-func (s *snapshotStore) reap() {
+func (s *snapshotStore) removeOldSnapshots() {
 	ids, err := s.ids()
 	if err != nil || len(ids) < 2 {
 		return
@@ -311,7 +311,7 @@ func (k *snapshotSink) Close() error {
 		return errors.Join(err, k.Cancel())
 	}
 	k.done = true
-	k.store.reap()
+	k.store.removeOldSnapshots()
 	if !k.meta.Received || k.store.received == nil {
 		return nil
 	}

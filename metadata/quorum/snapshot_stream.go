@@ -15,9 +15,9 @@ import (
 const (
 	streamMagic = "SLsnap01"
 	// streamFixedBytes is the header without the files' names, and
-	// streamFileBytes what each file adds to it besides its name.
-	streamFixedBytes = 8 + 8 + 4
-	streamFileBytes  = 2 + 8
+	// streamHeaderBytesPerFile what each file adds to it besides its name.
+	streamFixedBytes         = 8 + 8 + 4
+	streamHeaderBytesPerFile = 2 + 8
 	// maxSnapshotFiles bounds the file count in a header.
 	maxSnapshotFiles = 1 << 20
 )
@@ -178,7 +178,7 @@ func (w *streamWriter) write(p []byte) (used int, err error) {
 		w.crc = crc32.Update(w.crc, castagnoli, p[:1])
 		return 1, w.parseHeader()
 	}
-	if err := w.skipEmpty(); err != nil {
+	if err := w.advanceToIncompleteFile(); err != nil {
 		return 0, err
 	}
 	if w.current == len(w.files) {
@@ -198,8 +198,8 @@ func (w *streamWriter) write(p []byte) (used int, err error) {
 	return used, nil
 }
 
-// skipEmpty closes files that are complete and opens the next one that is not.
-func (w *streamWriter) skipEmpty() error {
+// advanceToIncompleteFile closes files that are complete and opens the next one that is not.
+func (w *streamWriter) advanceToIncompleteFile() error {
 	for w.current < len(w.files) {
 		if w.file == nil {
 			f, err := w.fs.Create(path.Join(w.dir, w.files[w.current].Name))
@@ -236,12 +236,12 @@ func (w *streamWriter) parseHeader() error {
 	// Only the last file's entry can be incomplete: the others were read.
 	b = b[streamFixedBytes+w.headerBytes():]
 	if uint32(len(w.files)) < count {
-		if len(b) < 2 || len(b) < streamFileBytes+int(binary.LittleEndian.Uint16(b)) {
+		if len(b) < 2 || len(b) < streamHeaderBytesPerFile+int(binary.LittleEndian.Uint16(b)) {
 			return nil
 		}
 		n := int(binary.LittleEndian.Uint16(b))
 		f := snapshotFile{Name: string(b[2 : 2+n]), Bytes: int64(binary.LittleEndian.Uint64(b[2+n:]))}
-		if !allowedName(f.Name) || f.Bytes < 0 {
+		if !isSafeFileName(f.Name) || f.Bytes < 0 {
 			return w.corrupt(fmt.Errorf("%w: %q, %d bytes", errStreamName, f.Name, f.Bytes))
 		}
 		w.files = append(w.files, f)
@@ -256,13 +256,13 @@ func (w *streamWriter) parseHeader() error {
 func (w *streamWriter) headerBytes() int {
 	n := 0
 	for _, f := range w.files {
-		n += streamFileBytes + len(f.Name)
+		n += streamHeaderBytesPerFile + len(f.Name)
 	}
 	return n
 }
 
-// allowedName rejects a file name that could point outside the folder.
-func allowedName(name string) bool {
+// isSafeFileName rejects a file name that could point outside the folder.
+func isSafeFileName(name string) bool {
 	return name != "" && name != "." && name != ".." && !strings.ContainsAny(name, "/\\\x00")
 }
 
@@ -271,7 +271,7 @@ func (w *streamWriter) finish() error {
 	if !w.parsed {
 		return w.corrupt(errStreamTruncated)
 	}
-	if err := w.skipEmpty(); err != nil {
+	if err := w.advanceToIncompleteFile(); err != nil {
 		return err
 	}
 	if len(w.tail) < 4 {

@@ -34,7 +34,7 @@ func (t *transport) skipApplied(rpc raft.RPC) (answered bool) {
 	switch req := rpc.Command.(type) {
 	case *raft.AppendEntriesRequest:
 		first, _ := t.q.logs.FirstIndex() // never fails
-		dropApplied(req, first, r.AppliedIndex())
+		dropAppliedEntries(req, first, r.AppliedIndex())
 	case *raft.InstallSnapshotRequest:
 		// Raft itself rejects the leader of an earlier term.
 		if term := r.CurrentTerm(); req.Term >= term && req.LastLogIndex <= r.AppliedIndex() {
@@ -46,9 +46,9 @@ func (t *transport) skipApplied(rpc raft.RPC) (answered bool) {
 	return false
 }
 
-// dropApplied removes already applied entries from a request. They are committed, so they must match
+// dropAppliedEntries removes already applied entries from a request. They are committed, so they must match
 // the leader's and need no comparison with the local log. first is the local log's first index.
-func dropApplied(req *raft.AppendEntriesRequest, first, applied uint64) {
+func dropAppliedEntries(req *raft.AppendEntriesRequest, first, applied uint64) {
 	previous, count := req.PrevLogEntry, uint64(len(req.Entries))
 	if previous > applied || previous == applied && previous >= first {
 		return

@@ -14,7 +14,7 @@ const (
 	leaderHintTTL = requestTimeout + 2*time.Second
 )
 
-var errBusy = errors.New("the server is waiting for its disk")
+var errWaitingForDisk = errors.New("the server is waiting for its disk")
 
 // leaderHint is the sender of a heartbeat whose term this server has yet to store. It
 // tells a node with a hung disk where to send its requests.
@@ -40,7 +40,7 @@ func (t *transport) SetHeartbeatHandler(handle func(raft.RPC)) {
 			select {
 			case t.incoming <- rpc:
 			case <-time.After(mainLoopTimeout):
-				rpc.Respond(nil, errBusy)
+				rpc.Respond(nil, errWaitingForDisk)
 			case <-t.q.stop:
 			}
 			return

@@ -31,7 +31,7 @@ func (s *State) Apply(index, term uint64, data []byte) any {
 	if isRefusal(err) {
 		s.counts.refused.Add(1)
 		s.log.Warn("metadata command refused", "index", index, "term", term, "err", err)
-		if serr := s.skipRefused(index, data); serr != nil {
+		if serr := s.skipRefusedCommand(index, data); serr != nil {
 			return s.stop(serr)
 		}
 		return err
@@ -106,8 +106,8 @@ func (s *State) apply(at image.Position, c command.Command, data []byte) error {
 	return nil
 }
 
-// skipRefused moves the applied index over a refused command.
-func (s *State) skipRefused(index uint64, data []byte) error {
+// skipRefusedCommand moves the applied index over a refused command.
+func (s *State) skipRefusedCommand(index uint64, data []byte) error {
 	img := s.Image().SkipEntry(index)
 	b := s.currentDB().NewBatch()
 	defer func() { _ = b.Close() }()
@@ -187,7 +187,7 @@ func (e *catalogEdits) applyRecord(r command.Record) error {
 	case command.PartitionsAdded:
 		e.topicRecovered(r.Topic)
 	case command.DeletedTopicForgotten:
-		return e.topicForgotten(r.Topic)
+		return e.purgeDeletedTopic(r.Topic)
 	}
 	return nil // the image has applied this record
 }
@@ -297,8 +297,8 @@ func (e *catalogEdits) setDeleted(topic cluster.TopicID, d *catalog.DeletedTopic
 	e.deleted[topic] = d
 }
 
-// topicForgotten removes everything that the catalog knows of a deleted topic.
-func (e *catalogEdits) topicForgotten(topic cluster.TopicID) error {
+// purgeDeletedTopic removes everything that the catalog knows of a deleted topic.
+func (e *catalogEdits) purgeDeletedTopic(topic cluster.TopicID) error {
 	if !e.hasTombstone(topic) {
 		return nil
 	}

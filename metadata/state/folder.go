@@ -11,7 +11,7 @@ import (
 	"strandline/internal/disk"
 )
 
-const currentName = "current"
+const currentFolderPointerFile = "current"
 
 func folderName(n uint64) string { return fmt.Sprintf("%08d", n) }
 
@@ -23,9 +23,9 @@ type dbFolders struct {
 
 func (f dbFolders) path(n uint64) string { return path.Join(f.dir, folderName(n)) }
 
-// readLiveNumber reads the number of the live folder, 0 where there is none yet.
-func (f dbFolders) readLiveNumber() (uint64, error) {
-	data, err := disk.ReadFile(f.fs, path.Join(f.dir, currentName))
+// readCurrentFolderNumber reads the number of the live folder, 0 where there is none yet.
+func (f dbFolders) readCurrentFolderNumber() (uint64, error) {
+	data, err := disk.ReadFile(f.fs, path.Join(f.dir, currentFolderPointerFile))
 	if errors.Is(err, os.ErrNotExist) {
 		return 0, nil
 	}
@@ -34,17 +34,17 @@ func (f dbFolders) readLiveNumber() (uint64, error) {
 	}
 	n, err := strconv.ParseUint(strings.TrimSpace(string(data)), 10, 64)
 	if err != nil || n == 0 {
-		return 0, fmt.Errorf("%s %w: %q", path.Join(f.dir, currentName), ErrNoFolder, data)
+		return 0, fmt.Errorf("%s %w: %q", path.Join(f.dir, currentFolderPointerFile), ErrNoFolder, data)
 	}
 	return n, nil
 }
 
-// setLive makes folder n the current database. The folder must already be complete and durable.
-func (f dbFolders) setLive(n uint64) error {
+// setCurrentFolder makes folder n the current database. The folder must already be complete and durable.
+func (f dbFolders) setCurrentFolder(n uint64) error {
 	if err := f.fs.SyncDir(f.dir); err != nil { // makes the new folder's directory entry durable
 		return err
 	}
-	return disk.WriteFileAtomic(f.fs, path.Join(f.dir, currentName), []byte(folderName(n)+"\n"))
+	return disk.WriteFileAtomic(f.fs, path.Join(f.dir, currentFolderPointerFile), []byte(folderName(n)+"\n"))
 }
 
 // removeAllExcept removes every folder but one, and returns the highest number seen.

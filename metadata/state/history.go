@@ -11,8 +11,8 @@ import (
 	"strandline/metadata/store"
 )
 
-// marksMax is the maximum length of History.Marks. The oldest entries are dropped first.
-const marksMax = 128
+// maxHistoryMarks is the maximum length of History.Marks. The oldest entries are dropped first.
+const maxHistoryMarks = 128
 
 // History is a summary of the commands that led to a state. Two nodes compare theirs to
 // find out whether they have applied the same commands.
@@ -90,7 +90,7 @@ func (h History) withCommand(img *image.Image, data []byte, refused bool) Histor
 	if refused || img.ControllerEpoch() != h.lastMark().Epoch {
 		// Use the IEEE polynomial: each command ends with its own CRC32C, so the CRC32C of every whole command is the same.
 		m := HistoryMark{Index: img.Index(), Previous: h.Applied, Epoch: img.ControllerEpoch(), Sum: crc32.ChecksumIEEE(data), Refused: refused}
-		h.Marks = append(slices.Clone(h.Marks[max(0, len(h.Marks)+1-marksMax):]), m)
+		h.Marks = append(slices.Clone(h.Marks[max(0, len(h.Marks)+1-maxHistoryMarks):]), m)
 	}
 	h.Applied = img.Index()
 	return h

@@ -96,7 +96,7 @@ func Open(cfg Config) (*State, error) {
 	if err := disk.EnsureDir(cfg.FS, cfg.Dir); err != nil {
 		return nil, fmt.Errorf("metadata state folder: %w", err)
 	}
-	live, err := s.folders.readLiveNumber()
+	live, err := s.folders.readCurrentFolderNumber()
 	if err != nil {
 		return nil, fmt.Errorf("metadata state: %w", err)
 	}
@@ -114,7 +114,7 @@ func Open(cfg Config) (*State, error) {
 		return nil, err
 	}
 	if fresh {
-		if err := s.folders.setLive(live); err != nil {
+		if err := s.folders.setCurrentFolder(live); err != nil {
 			return nil, errors.Join(err, loaded.db.Close())
 		}
 	}
@@ -142,7 +142,7 @@ func (s *State) load(n uint64) (l loadedDB, err error) {
 		}
 	}()
 	l.db = db
-	if l.applied, err = readApplied(db); err != nil {
+	if l.applied, err = readAppliedIndex(db); err != nil {
 		return l, err
 	}
 	if l.image, err = image.Load(imageEntries(db)); err != nil {
@@ -175,7 +175,7 @@ func encodeAppliedIndex(level cluster.FeatureLevel, index uint64) []byte {
 	return binary.BigEndian.AppendUint64([]byte{byte(level)}, index)
 }
 
-func readApplied(r store.Reader) (uint64, error) {
+func readAppliedIndex(r store.Reader) (uint64, error) {
 	b, ok, err := r.Get(store.AppliedKey())
 	if err != nil || !ok {
 		return 0, err
@@ -287,7 +287,7 @@ func (s *State) Restore(dir string) error {
 	if err != nil {
 		return err
 	}
-	if err := s.folders.setLive(n); err != nil {
+	if err := s.folders.setCurrentFolder(n); err != nil {
 		return errors.Join(fmt.Errorf("restoring the metadata state: %w", err), l.db.Close())
 	}
 	before, oldDB, oldFolder, oldTables := s.Image(), s.db, s.folders.path(s.live), s.tables
@@ -295,7 +295,7 @@ func (s *State) Restore(dir string) error {
 	s.publishDB(l)
 	s.counts.restores.Add(1)
 	s.log.Info("metadata state restored", "folder", folderName(n), "applied", l.applied)
-	s.retireDB(oldDB, oldFolder)
+	s.closeAndRemoveReplacedDB(oldDB, oldFolder)
 	if s.cfg.Applied != nil {
 		c := Change{Image: l.image, Delta: image.Diff(before, l.image)}
 		for tp := range oldTables.summaries {
@@ -311,8 +311,8 @@ func (s *State) Restore(dir string) error {
 	return nil
 }
 
-// retireDB closes a replaced database once its readers have left, and removes it.
-func (s *State) retireDB(db *store.DB, folder string) {
+// closeAndRemoveReplacedDB closes a replaced database once its readers have left, and removes it.
+func (s *State) closeAndRemoveReplacedDB(db *store.DB, folder string) {
 	s.retired.Go(func() {
 		err := db.Close()
 		if err == nil {

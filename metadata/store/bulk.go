@@ -20,12 +20,12 @@ import (
 const (
 	// bulkFolder, in the folder of a DB, holds tables that are not part of it yet.
 	bulkFolder = "bulk"
-	// bulkBuffer is how much of a table is written at once, in bytes.
-	bulkBuffer = 256 << 10
-	// overlapMax is how many unmerged tables may overlap before a BulkWriter waits for
-	// compactions. overlapWait bounds that wait.
-	overlapMax  = 24
-	overlapWait = 3 * time.Second
+	// bulkWriteBufferBytes is how much of a table is written at once, in bytes.
+	bulkWriteBufferBytes = 256 << 10
+	// maxL0Sublevels is how many unmerged tables may overlap before a BulkWriter waits for
+	// compactions. l0CompactionMaxWait bounds that wait.
+	maxL0Sublevels      = 24
+	l0CompactionMaxWait = 3 * time.Second
 )
 
 // BulkWriter commits many changes atomically, given in key order. It writes them straight to
@@ -76,7 +76,7 @@ func (b *BulkWriter) beginTable() error {
 	if err != nil {
 		return err
 	}
-	b.out = &bulkFile{file: f, background: b.db.fs.background, buf: make([]byte, 0, bulkBuffer)}
+	b.out = &bulkFile{file: f, background: b.db.fs.background, buf: make([]byte, 0, bulkWriteBufferBytes)}
 	b.writer = sstable.NewWriter(b.out, b.db.tables)
 	return nil
 }
@@ -99,7 +99,7 @@ func (b *BulkWriter) finishTable() error {
 }
 
 // Commit applies the changes durably, after all earlier commits. Errors are as for
-// Batch.Commit. It waits up to overlapWait while the DB's compactions lag.
+// Batch.Commit. It waits up to l0CompactionMaxWait while the DB's compactions lag.
 func (b *BulkWriter) Commit() error {
 	if b.err == nil {
 		b.err = b.finishTable()
@@ -116,8 +116,8 @@ func (b *BulkWriter) Commit() error {
 		return b.wrap(err)
 	}
 	b.names = nil
-	for begun := time.Now(); b.db.l0Sublevels() > overlapMax && time.Since(begun) < overlapWait; {
-		time.Sleep(overlapWait / 100)
+	for begun := time.Now(); b.db.l0Sublevels() > maxL0Sublevels && time.Since(begun) < l0CompactionMaxWait; {
+		time.Sleep(l0CompactionMaxWait / 100)
 	}
 	return nil
 }

@@ -190,9 +190,9 @@ func ViewPositionPartition(key []byte) (cluster.TopicPartition, bool) {
 	return tp, true
 }
 
-// viewKeyBytes is the length of the prefix before the view key in a key of
+// viewKeyPrefixBytes is the length of the prefix before the view key in a key of
 // ViewEntries.
-const viewKeyBytes = 1 + 16 + 4
+const viewKeyPrefixBytes = 1 + 16 + 4
 
 // AppendViewEntryKey appends to dst the database key of the entry viewKey in a partition's materialized view.
 func AppendViewEntryKey(dst []byte, tp cluster.TopicPartition, viewKey []byte) []byte {
@@ -208,7 +208,7 @@ func ViewEntries(tp cluster.TopicPartition, prefix []byte) Range {
 }
 
 // ViewKey strips the partition prefix from a database key in ViewEntries, leaving the key within the materialized view.
-func ViewKey(key []byte) []byte { return key[viewKeyBytes:] }
+func ViewKey(key []byte) []byte { return key[viewKeyPrefixBytes:] }
 
 // AppendViewSetKey appends to dst the key that records whether a set of view keys has entries.
 func AppendViewSetKey(dst []byte, tp cluster.TopicPartition, set []byte) []byte {
@@ -224,7 +224,7 @@ func ViewSets(tp cluster.TopicPartition, prefix []byte) Range {
 }
 
 // ViewSet strips the partition prefix from a database key in ViewSets, leaving the name of the set.
-func ViewSet(key []byte) []byte { return key[viewKeyBytes:] }
+func ViewSet(key []byte) []byte { return key[viewKeyPrefixBytes:] }
 
 // ViewPendingKey is the key of a record of a producer's open transaction.
 func ViewPendingKey(tp cluster.TopicPartition, producer cluster.ProducerID, o cluster.Offset) []byte {
@@ -240,11 +240,11 @@ func ViewPendingRange(tp cluster.TopicPartition) Range {
 // ViewPendingRecord returns the producer and the offset in a key of ViewPendingRange, or false
 // for any other key.
 func ViewPendingRecord(key []byte) (cluster.ProducerID, cluster.Offset, bool) {
-	if len(key) != viewKeyBytes+16 || key[0] != prefixViewPending {
+	if len(key) != viewKeyPrefixBytes+16 || key[0] != prefixViewPending {
 		return cluster.NoProducerID, cluster.NoOffset, false
 	}
-	producer := binary.BigEndian.Uint64(key[viewKeyBytes:])
-	return cluster.ProducerID(producer), cluster.Offset(binary.BigEndian.Uint64(key[viewKeyBytes+8:])), true
+	producer := binary.BigEndian.Uint64(key[viewKeyPrefixBytes:])
+	return cluster.ProducerID(producer), cluster.Offset(binary.BigEndian.Uint64(key[viewKeyPrefixBytes+8:])), true
 }
 
 // ViewRanges returns all key ranges of a partition's materialized view.

@@ -34,7 +34,7 @@ func checkManifest(files vfs.FS, dir string, rebuildable bool) error {
 	case err != nil && !record.IsInvalidRecord(err):
 		return err
 	}
-	first, err := firstLoggedWrite(files, dir, m.firstLog)
+	first, err := firstWALSequenceNumber(files, dir, m.firstLog)
 	if first > m.lastWrite+1 {
 		return &CorruptError{Dir: dir, Cause: fmt.Errorf("%s ends at write %d, but the write-ahead log begins at write %d", found.ManifestFilename, m.lastWrite, first)}
 	}
@@ -121,9 +121,9 @@ func (m *manifest) apply(edit []byte) {
 	}
 }
 
-// firstLoggedWrite returns the first sequence number that Pebble would replay, or 0. It
+// firstWALSequenceNumber returns the first sequence number that Pebble would replay, or 0. It
 // leaves a damaged log for Pebble to judge.
-func firstLoggedWrite(files vfs.FS, dir string, from wal.NumWAL) (first uint64, err error) {
+func firstWALSequenceNumber(files vfs.FS, dir string, from wal.NumWAL) (first uint64, err error) {
 	logs, err := wal.Scan(wal.Dir{FS: files, Dirname: dir})
 	for _, log := range logs {
 		if log.Num < from {

@@ -53,8 +53,8 @@ func (s *compactionScheduler) TrySchedule() (bool, pebble.CompactionGrantHandle)
 // engine tries again itself after each flush and each merge.
 func (s *compactionScheduler) UpdateGetAllowedWithoutPermission() {}
 
-// grantMore starts waiting compactions after one has ended.
-func (s *compactionScheduler) grantMore() {
+// startWaitingCompactions starts waiting compactions after one has ended.
+func (s *compactionScheduler) startWaitingCompactions() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.running--
@@ -91,4 +91,4 @@ func (compactionGrant) MeasureCPU(pebble.CompactionGoroutineKind) {
 
 func (compactionGrant) CumulativeStats(pebble.CompactionGrantHandleStats) {}
 
-func (g compactionGrant) Done() { g.s.grantMore() }
+func (g compactionGrant) Done() { g.s.startWaitingCompactions() }

@@ -40,7 +40,7 @@ const (
 
 var _ vfs.FS = (*fsAdapter)(nil)
 
-func isLog(name string) bool { return strings.HasSuffix(name, ".log") }
+func isWALFile(name string) bool { return strings.HasSuffix(name, ".log") }
 
 // checkWALError returns err, the result of a write or sync of the write-ahead log. It is fatal while the DB runs.
 func (a *fsAdapter) checkWALError(name string, err error) error {
@@ -50,16 +50,16 @@ func (a *fsAdapter) checkWALError(name string, err error) error {
 	return err
 }
 
-// isMarker reports whether name is a Pebble marker, whose name identifies the
+// isPebbleMarkerFile reports whether name is a Pebble marker, whose name identifies the
 // current version of another file.
-func isMarker(name string) bool { return strings.HasPrefix(path.Base(name), "marker.") }
+func isPebbleMarkerFile(name string) bool { return strings.HasPrefix(path.Base(name), "marker.") }
 
 // syncMarkerFolder syncs a marker's folder. A marker's target must be durable
 // before the marker, and a new marker before the old one is removed. Pebble syncs
 // only once at the end, which suffices only if folder changes reach the disk in
 // order.
 func (a *fsAdapter) syncMarkerFolder(name string) error {
-	if !isMarker(name) {
+	if !isPebbleMarkerFile(name) {
 		return nil
 	}
 	return (&dir{fs: a, name: path.Dir(name)}).Sync()
@@ -79,7 +79,7 @@ func (a *fsAdapter) Create(name string, _ vfs.DiskWriteCategory) (vfs.File, erro
 			err = a.disk.Remove(name)
 		}
 		if err != nil && !errors.Is(err, os.ErrNotExist) {
-			if isLog(name) {
+			if isWALFile(name) {
 				err = a.checkWALError(name, err)
 			}
 			return nil, err
@@ -88,7 +88,7 @@ func (a *fsAdapter) Create(name string, _ vfs.DiskWriteCategory) (vfs.File, erro
 }
 
 func (a *fsAdapter) wrapFile(f disk.File) vfs.File {
-	if isLog(f.Name()) {
+	if isWALFile(f.Name()) {
 		return &logFile{file: file{File: f}, fs: a}
 	}
 	return &file{File: f}

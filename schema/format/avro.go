@@ -28,10 +28,10 @@ func (s *Schema) Avro() *avro.Schema {
 }
 
 // laxAvroNames allows dashes in Avro names. Java's library long accepted them in namespaces,
-// so registries hold such schemas. refuseDashes covers the other names.
+// so registries hold such schemas. rejectDashesInAvroNames covers the other names.
 var laxAvroNames = avro.WithLaxNames(func(name string) error { return avro.JavaNaming(strings.ReplaceAll(name, "-", "_")) })
 
-func refuseDashes(defined map[string]*avro.SchemaNode) error {
+func rejectDashesInAvroNames(defined map[string]*avro.SchemaNode) error {
 	for _, named := range defined {
 		_, short := splitName(named.Name, "")
 		names := append([]string{short}, named.Symbols...)
@@ -64,7 +64,7 @@ func parseAvro(text string, imports []Import, b *Budget) (language, string, erro
 			// The parser copies a referenced type into each schema that uses it.
 			b.mustSpend(len(a.parsed.String())/8, len(a.parsed.String()))
 			a.root = a.parsed.Root()
-			err = refuseDashes(resolveAvroReferences(a.root, b))
+			err = rejectDashesInAvroNames(resolveAvroReferences(a.root, b))
 		}
 		if err != nil && n < len(imports) {
 			err = fmt.Errorf("reference %q: %w", i.Name, err)

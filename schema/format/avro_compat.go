@@ -8,16 +8,16 @@ import (
 	"github.com/twmb/avro"
 )
 
-// avroDiff compares two Avro schemas with the same results as SchemaCompatibility in
+// avroCompatChecker compares two Avro schemas with the same results as SchemaCompatibility in
 // Avro's Java library, which Confluent's registry uses. It ignores logical types.
-type avroDiff struct {
+type avroCompatChecker struct {
 	*Budget
 	// results holds pairs of named types. A pair counts as compatible while it is being compared.
 	results map[[2]string]*Problem
 }
 
 func (a *avroSchema) incompatibilities(writer language, b *Budget) []Problem {
-	if p := (avroDiff{b, map[[2]string]*Problem{}}).compare(a.root, writer.(*avroSchema).root); p != nil {
+	if p := (avroCompatChecker{b, map[[2]string]*Problem{}}).compare(a.root, writer.(*avroSchema).root); p != nil {
 		return []Problem{*p}
 	}
 	return nil
@@ -29,7 +29,7 @@ var avroPromotions = map[string][]string{
 }
 
 // matches compares a reader's and a writer's type, ignoring nested types. Namespaces matter only when matching an alias.
-func (d avroDiff) matches(r, w *avro.SchemaNode) bool {
+func (d avroCompatChecker) matches(r, w *avro.SchemaNode) bool {
 	d.spendOnSearch((1 + len(r.Aliases)) * (16 + (len(r.Name)+len(w.Name))/4))
 	if r.Type != w.Type {
 		return slices.Contains(avroPromotions[r.Type], w.Type)
@@ -43,7 +43,7 @@ func (d avroDiff) matches(r, w *avro.SchemaNode) bool {
 }
 
 // compare returns the first problem, or nil.
-func (d avroDiff) compare(r, w *avro.SchemaNode) (p *Problem) {
+func (d avroCompatChecker) compare(r, w *avro.SchemaNode) (p *Problem) {
 	d.mustSpend(1, 512) // charges for the stack, which recursive types can make deep
 	switch {
 	case w.Type == "union":
@@ -76,7 +76,7 @@ func (d avroDiff) compare(r, w *avro.SchemaNode) (p *Problem) {
 	return d.results[pair]
 }
 
-func (d avroDiff) compareSymbols(r, w *avro.SchemaNode) *Problem {
+func (d avroCompatChecker) compareSymbols(r, w *avro.SchemaNode) *Problem {
 	known := map[string]bool{}
 	for _, symbol := range r.Symbols {
 		known[d.spendOnMapKey(symbol)] = true
@@ -89,7 +89,7 @@ func (d avroDiff) compareSymbols(r, w *avro.SchemaNode) *Problem {
 	return nil
 }
 
-func (d avroDiff) compareFields(r, w *avro.SchemaNode) (p *Problem) {
+func (d avroCompatChecker) compareFields(r, w *avro.SchemaNode) (p *Problem) {
 	written := map[string]*avro.SchemaNode{}
 	for i := range w.Fields {
 		written[d.spendOnMapKey(w.Fields[i].Name)] = &w.Fields[i].Type
@@ -97,7 +97,7 @@ func (d avroDiff) compareFields(r, w *avro.SchemaNode) (p *Problem) {
 	for i := range r.Fields {
 		f := &r.Fields[i]
 		source := written[d.spendOnMapKey(f.Name)]
-		aliases, _ := f.Props[hiddenAliases].([]any)
+		aliases, _ := f.Props[hiddenAliasesKey].([]any)
 		for _, alias := range aliases {
 			other := written[d.spendOnMapKey(alias.(string))]
 			if source = cmp.Or(source, other); other != nil && other != source {
@@ -106,7 +106,7 @@ func (d avroDiff) compareFields(r, w *avro.SchemaNode) (p *Problem) {
 		}
 		if source != nil {
 			p = d.compare(&f.Type, source)
-		} else if _, ok := defaultOf(f); !ok {
+		} else if _, ok := avroFieldDefault(f); !ok {
 			p = &Problem{Reason: "reader field has no default and is missing from writer"}
 		}
 		if p != nil {

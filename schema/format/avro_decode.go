@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/avro"
 )
 
-var errCutShort = errors.New("the payload is cut short, or was written with another schema")
+var errTruncatedPayload = errors.New("the payload is cut short, or was written with another schema")
 
 // avroSizeChecker walks a payload and counts its values before the Avro library allocates them. Checking the payload's length
 // is not enough, because nulls and empty records encode as zero bytes.
@@ -27,7 +27,7 @@ type avroSizeChecker struct {
 func (m *avroSizeChecker) readLong() (int64, error) {
 	v, n := binary.Varint(m.rest)
 	if n <= 0 {
-		return 0, errCutShort
+		return 0, errTruncatedPayload
 	}
 	m.rest = m.rest[n:]
 	return v, nil
@@ -35,7 +35,7 @@ func (m *avroSizeChecker) readLong() (int64, error) {
 
 func (m *avroSizeChecker) skip(n int64, err error) error {
 	if err != nil || n < 0 || n > int64(len(m.rest)) {
-		return errCutShort
+		return errTruncatedPayload
 	}
 	m.rest = m.rest[n:]
 	return nil
@@ -52,14 +52,14 @@ func (m *avroSizeChecker) checkBytes(n *avro.SchemaNode) (err error) {
 		return err
 	}
 	if !m.forJSON {
-		return m.Spend(0, scaleCost(n, start[:size]))
+		return m.Spend(0, decimalScaleCost(n, start[:size]))
 	}
 	return m.Spend(0, quotedSize(start[:size], n.Type == "bytes" || n.Type == "fixed"))
 }
 
-// scaleCost is the cost of the power of ten that the library computes for a decimal, which
+// decimalScaleCost is the cost of the power of ten that the library computes for a decimal, which
 // takes more than linear time.
-func scaleCost(n *avro.SchemaNode, value []byte) int {
+func decimalScaleCost(n *avro.SchemaNode, value []byte) int {
 	scale := int64(n.Scale)
 	if inner := (avroSizeChecker{rest: value}); n.LogicalType == "big-decimal" && inner.skip(inner.readLong()) == nil {
 		scale, _ = inner.readLong()
@@ -72,7 +72,7 @@ func (m *avroSizeChecker) checkValue(n *avro.SchemaNode, depth, nameBytes int) e
 	if n.Type == "union" {
 		i, err := m.readLong()
 		if err != nil || i < 0 || i >= int64(len(n.Branches)) {
-			return errCutShort
+			return errTruncatedPayload
 		}
 		if !isOptionalUnion(n) {
 			depth++
@@ -244,7 +244,7 @@ func membersToJSON(b *Budget, n *avro.SchemaNode, members map[string]any) (any, 
 
 // unionToJSON converts a union value to JSON. It adds the branch's name only if the bare value would be ambiguous.
 func unionToJSON(b *Budget, n *avro.SchemaNode, tagged map[string]any) (any, error) {
-	branch := branchOf(b, n, tagged)
+	branch := taggedUnionBranch(b, n, tagged)
 	tag := unionTagOf(branch)
 	value, err := avroToJSON(b, branch, tagged[tag])
 	if err != nil || value == nil || isOptionalUnion(n) || branch.Type == "array" {
@@ -258,8 +258,8 @@ func unionToJSON(b *Budget, n *avro.SchemaNode, tagged map[string]any) (any, err
 	return &object{keys: []string{tag}, values: map[string]any{tag: value}}, nil
 }
 
-// branchOf returns the union branch named by the single key of tagged, or nil.
-func branchOf(b *Budget, union *avro.SchemaNode, tagged map[string]any) *avro.SchemaNode {
+// taggedUnionBranch returns the union branch named by the single key of tagged, or nil.
+func taggedUnionBranch(b *Budget, union *avro.SchemaNode, tagged map[string]any) *avro.SchemaNode {
 	for i := range union.Branches {
 		b.spendOnSearch(2 + len(union.Branches[i].Name)/32)
 		if _, ok := tagged[unionTagOf(&union.Branches[i])]; ok && len(tagged) == 1 {

@@ -102,7 +102,7 @@ func (r *avroFromJSON) convertRecord(n *avro.SchemaNode, o *object, depth int) (
 		f := &n.Fields[i]
 		r.spendOnSearch(16 + len(f.Name)/32)
 		value, given := o.values[f.Name]
-		if text, ok := defaultOf(f); ok && !given {
+		if text, ok := avroFieldDefault(f); ok && !given {
 			if fields[f.Name], err = r.convertDefault(&f.Type, text, depth); err == nil {
 				continue
 			} else if !errors.As(err, new(*FieldError)) {
@@ -144,7 +144,7 @@ func (r *avroFromJSON) convertUnion(n *avro.SchemaNode, value any, depth int) (a
 	var branch *avro.SchemaNode
 	o, isObject := value.(*object)
 	if isObject && !r.inDefault {
-		branch = branchOf(r.Budget, n, o.values)
+		branch = taggedUnionBranch(r.Budget, n, o.values)
 	}
 	if branch == nil || branch.Type == "null" {
 		return r.convertUntaggedUnion(n, value, depth)
@@ -247,8 +247,8 @@ func latin1Bytes(text string) ([]byte, bool) {
 	return raw, true
 }
 
-// commonNaN is the NaN bit pattern that Java and Python write. Go's math.NaN has one more bit set.
-var commonNaN = math.Float64frombits(0x7ff8 << 48)
+// canonicalNaN is the NaN bit pattern that Java and Python write. Go's math.NaN has one more bit set.
+var canonicalNaN = math.Float64frombits(0x7ff8 << 48)
 
 func avroNumber(n *avro.SchemaNode, text string) (any, bool) {
 	switch n.Type {
@@ -258,7 +258,7 @@ func avroNumber(n *avro.SchemaNode, text string) (any, bool) {
 	case "double":
 		v, err := strconv.ParseFloat(text, 64)
 		if math.IsNaN(v) {
-			v = commonNaN
+			v = canonicalNaN
 		}
 		return v, err == nil
 	case "int", "long":

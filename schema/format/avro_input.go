@@ -12,10 +12,10 @@ import (
 
 // Keys that hide a field's default (as JSON text) and aliases from the Go Avro library. That library rejects some defaults and
 // aliases that Java accepts, and expands defaults without a size limit.
-const hiddenDefault, hiddenAliases = "hidden default", "hidden aliases"
+const hiddenDefaultKey, hiddenAliasesKey = "hidden default", "hidden aliases"
 
-func defaultOf(f *avro.SchemaField) (text string, ok bool) {
-	text, ok = f.Props[hiddenDefault].(string)
+func avroFieldDefault(f *avro.SchemaField) (text string, ok bool) {
+	text, ok = f.Props[hiddenDefaultKey].(string)
 	return text, ok
 }
 
@@ -60,7 +60,7 @@ func (in *avroPreprocessor) rewriteSchema(tree any, namespace string) any {
 	case *object:
 		kind, _ := v.values["type"].(string)
 		part := avroRequiredKeys[kind]
-		in.dropIgnored(v, part)
+		in.dropKeysIgnoredByJava(v, part)
 		if part == "fields" || part == "symbols" || part == "size" {
 			return in.rewriteNamedType(v, namespace)
 		}
@@ -74,8 +74,8 @@ func (in *avroPreprocessor) rewriteSchema(tree any, namespace string) any {
 	return tree
 }
 
-// dropIgnored removes what Java's library ignores: the keys of other types, and a decimal that is not valid.
-func (in *avroPreprocessor) dropIgnored(o *object, own string) {
+// dropKeysIgnoredByJava removes what Java's library ignores: the keys of other types, and a decimal that is not valid.
+func (in *avroPreprocessor) dropKeysIgnoredByJava(o *object, own string) {
 	for _, part := range avroRequiredKeys {
 		if part != own {
 			o.drop(part)
@@ -125,19 +125,19 @@ func (in *avroPreprocessor) rewriteField(f *object, namespace string) {
 	if kind, _ := f.values["type"].(string); avroRequiredKeys[kind] != "" && f.values[avroRequiredKeys[kind]] != nil {
 		panic(abortPanic{fmt.Errorf("field %s: %q must stand in an object that is the field's type", describeJSON(f.values["name"]), avroRequiredKeys[kind])})
 	}
-	in.dropIgnored(f, "")
-	f.drop(hiddenDefault, hiddenAliases)
+	in.dropKeysIgnoredByJava(f, "")
+	f.drop(hiddenDefaultKey, hiddenAliasesKey)
 	f.values["type"] = in.rewriteSchema(f.values["type"], namespace)
 	if order, ok := f.values["order"].(string); ok {
 		f.set("order", strings.ToLower(order))
 	}
 	if value, ok := f.values["default"]; ok {
-		f.set(hiddenDefault, string(appendJSON(nil, value, true)))
+		f.set(hiddenDefaultKey, string(appendJSON(nil, value, true)))
 		f.drop("default")
 	}
 	if aliases, ok := f.values["aliases"].([]any); ok && !slices.ContainsFunc(aliases, func(a any) bool { return typeOf(a) != "string" }) {
-		f.set(hiddenAliases, aliases)
+		f.set(hiddenAliasesKey, aliases)
 		f.drop("aliases")
 	}
-	in.addToOutline(fmt.Sprint(f.values["name"], " ", f.values[hiddenDefault]))
+	in.addToOutline(fmt.Sprint(f.values["name"], " ", f.values[hiddenDefaultKey]))
 }

@@ -53,7 +53,7 @@ func readJSON(text []byte, keep bool, options ...jsontext.Options) (any, error) 
 		return nil, fmt.Errorf("not JSON: more text follows the value at byte %d", d.InputOffset())
 	}
 	if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
-		return nil, prefixFieldPath(pathOf(slices.Collect(syntax.JSONPointer.Tokens())), fieldErrorf("not JSON: %v at byte %d", syntax.Err, syntax.ByteOffset))
+		return nil, prefixFieldPath(jsonPointerToPath(slices.Collect(syntax.JSONPointer.Tokens())), fieldErrorf("not JSON: %v at byte %d", syntax.Err, syntax.ByteOffset))
 	}
 	if errors.Is(err, io.EOF) {
 		return nil, errors.New("not JSON: the text is empty")
@@ -78,7 +78,7 @@ func readValue(d *jsontext.Decoder, b *Budget, keep bool) (any, error) {
 		return token.String(), nil
 	case '0':
 		if !withinDigitLimit(token.String()) {
-			return nil, prefixFieldPath(pathOf(slices.Collect(d.StackPointer().Tokens())), fieldErrorf("the number has too many digits"))
+			return nil, prefixFieldPath(jsonPointerToPath(slices.Collect(d.StackPointer().Tokens())), fieldErrorf("the number has too many digits"))
 		}
 		return json.Number(token.String()), nil
 	case '[':
@@ -123,8 +123,8 @@ func withinDigitLimit(number string) bool {
 	return len(number) <= maxDigits
 }
 
-// pathOf writes the tokens of a JSON pointer as a field's path.
-func pathOf(tokens []string) (path string) {
+// jsonPointerToPath writes the tokens of a JSON pointer as a field's path.
+func jsonPointerToPath(tokens []string) (path string) {
 	for _, token := range tokens {
 		if _, err := strconv.ParseUint(token, 10, 32); err == nil {
 			token = "[" + token + "]"

@@ -79,7 +79,7 @@ func parseJSONSchema(text string, imports []Import, b *Budget) (language, string
 		}
 		return nil, "", errors.New(strings.ReplaceAll(err.Error(), baseURL, ""))
 	}
-	j.countVisits(j.root, map[*jsonschema.Schema]bool{nil: true})
+	j.installVisitCounters(j.root, map[*jsonschema.Schema]bool{nil: true})
 	return j, j.text, nil
 }
 
@@ -121,11 +121,11 @@ func (l *importLoader) Load(url string) (any, error) {
 	return l.prepareDocument(tree, url), nil
 }
 
-var knownDraft = regexp.MustCompile(`^https?://json-schema\.org/draft(-0[467]|/2019-09|/2020-12)/schema#?$`)
+var knownDraftURLRegexp = regexp.MustCompile(`^https?://json-schema\.org/draft(-0[467]|/2019-09|/2020-12)/schema#?$`)
 
 // prepareDocument converts a schema for the compiler. An unknown $schema means draft 7, as in Confluent's registry.
 func (l *importLoader) prepareDocument(tree any, address string) any {
-	document := plainJSON(tree, func(members map[string]any) {
+	document := orderedObjectsToMaps(tree, func(members map[string]any) {
 		l.subschemas++
 		for _, keyword := range []string{"$ref", "$dynamicRef", "$recursiveRef"} {
 			if target, ok := members[keyword].(string); ok {
@@ -142,7 +142,7 @@ func (l *importLoader) prepareDocument(tree any, address string) any {
 	}
 	members, _ := document.(map[string]any)
 	draft, named := members["$schema"].(string)
-	if draft = knownDraft.FindString(draft); named && draft == "" {
+	if draft = knownDraftURLRegexp.FindString(draft); named && draft == "" {
 		delete(members, "$schema")
 	}
 	chargeForCompiling(l.Budget, tree, address, l.subschemas, isModernDraft(draft))
@@ -158,21 +158,21 @@ func (l *importLoader) prepareDocument(tree any, address string) any {
 // isModernDraft reports whether a draft is 2019-09 or later.
 func isModernDraft(draft string) bool { return strings.Contains(draft, "/draft/20") }
 
-// plainJSON converts ordered objects to maps. It calls visit(m) for each object and visit(nil) for each boolean.
-func plainJSON(tree any, visit func(map[string]any)) any {
+// orderedObjectsToMaps converts ordered objects to maps. It calls visit(m) for each object and visit(nil) for each boolean.
+func orderedObjectsToMaps(tree any, visit func(map[string]any)) any {
 	switch v := tree.(type) {
 	case bool:
 		visit(nil)
 	case []any:
 		list := make([]any, len(v))
 		for i := range v {
-			list[i] = plainJSON(v[i], visit)
+			list[i] = orderedObjectsToMaps(v[i], visit)
 		}
 		return list
 	case *object:
 		members := make(map[string]any, len(v.keys))
 		for key, value := range v.values {
-			members[key] = plainJSON(value, visit)
+			members[key] = orderedObjectsToMaps(value, visit)
 		}
 		visit(members)
 		return members
@@ -272,15 +272,15 @@ func (j *jsonSchema) encode(text []byte, _ string) ([]byte, error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.check = matcher{new(NewBudget(maxValidationSteps+2*len(text), MaxValueBytes, errValidationTooCostly)), map[*pattern]bool{}, 64}
-	if err := j.root.Validate(plainJSON(tree, func(map[string]any) {})); err != nil {
+	if err := j.root.Validate(orderedObjectsToMaps(tree, func(map[string]any) {})); err != nil {
 		return nil, deepestValidationError(err)
 	}
 	return appendJSON(nil, tree, false), nil
 }
 
-// countVisits makes the validator charge the budget for each subschema visit, because nested anyOf and allOf can take
+// installVisitCounters makes the validator charge the budget for each subschema visit, because nested anyOf and allOf can take
 // exponential time. It hooks into the format check, which the validator runs before it enters nested subschemas.
-func (j *jsonSchema) countVisits(s *jsonschema.Schema, seen map[*jsonschema.Schema]bool) {
+func (j *jsonSchema) installVisitCounters(s *jsonschema.Schema, seen map[*jsonschema.Schema]bool) {
 	if seen[s] {
 		return
 	}
@@ -307,7 +307,7 @@ func (j *jsonSchema) countVisits(s *jsonschema.Schema, seen map[*jsonschema.Sche
 		}
 	}
 	for _, child := range children {
-		j.countVisits(child, seen)
+		j.installVisitCounters(child, seen)
 	}
 	own := s.Format
 	s.Format = &jsonschema.Format{Validate: step}
@@ -337,7 +337,7 @@ func deepestValidationError(err error) error {
 			best = e
 		}
 	}
-	path := pathOf(best.InstanceLocation)
+	path := jsonPointerToPath(best.InstanceLocation)
 	switch k := best.ErrorKind.(type) {
 	case *kind.Required:
 		return prefixFieldPath(joinPath(path, k.Missing[0]), fieldErrorf("it is missing, and the schema requires it"))

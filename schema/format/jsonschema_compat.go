@@ -124,7 +124,7 @@ func (d *jsonDiff) compareMemoized(r, w schemaTerm) []Problem {
 }
 
 func (d *jsonDiff) compare(r, w schemaTerm) (problems []Problem) {
-	values, _ := valuesOf(w.subschema)
+	values, _ := enumOrConstValues(w.subschema)
 	d.spendOnSearch(8 * len(values))
 	switch {
 	case r.union == "oneOf" && w.union == "anyOf" && len(w.AnyOf) > 1:
@@ -185,7 +185,7 @@ func typesOf(t schemaTerm) []string {
 		return t.Types.ToStrings()
 	}
 	types := []string{"null", "boolean", "number", "string", "array", "object"}
-	if values, ok := valuesOf(t.subschema); ok {
+	if values, ok := enumOrConstValues(t.subschema); ok {
 		types = slices.DeleteFunc(types, func(name string) bool {
 			return !slices.ContainsFunc(values, func(v any) bool { return typeOf(v) == name })
 		})
@@ -209,7 +209,7 @@ func typeOf(value any) string {
 	return "number"
 }
 
-func valuesOf(s *subschema) ([]any, bool) {
+func enumOrConstValues(s *subschema) ([]any, bool) {
 	if s.Const != nil {
 		return []any{*s.Const}, true
 	}
@@ -268,8 +268,8 @@ func (k *keywordDiff) compare(types []string) {
 		case "number", "integer":
 			k.compareNumbers()
 		case "string":
-			k.compareBound("minLength", -1, ratOf(r.MinLength), cmp.Or(ratOf(w.MinLength), new(big.Rat)))
-			k.compareBound("maxLength", 1, ratOf(r.MaxLength), ratOf(w.MaxLength))
+			k.compareBound("minLength", -1, intToRat(r.MinLength), cmp.Or(intToRat(w.MinLength), new(big.Rat)))
+			k.compareBound("maxLength", 1, intToRat(r.MaxLength), intToRat(w.MaxLength))
 			k.reportIfChanged("pattern", r.Pattern != nil && (w.Pattern == nil || r.Pattern.String() != w.Pattern.String()))
 			k.reportIfChanged("format", r.Format != nil && r.Format.Name != "" && (w.Format == nil || r.Format.Name != w.Format.Name))
 		case "array":
@@ -288,12 +288,12 @@ func (k *keywordDiff) compare(types []string) {
 }
 
 func (k *keywordDiff) compareValues(types []string) {
-	allowed, limited := valuesOf(k.r)
+	allowed, limited := enumOrConstValues(k.r)
 	if !limited {
 		return
 	}
 	keyword := cmp.Or(textIf(k.r.Const != nil, "const"), "enum")
-	written, limited := valuesOf(k.w)
+	written, limited := enumOrConstValues(k.w)
 	k.reportIfChanged(keyword, !limited)
 	known := map[string]bool{}
 	for _, v := range allowed {
@@ -307,7 +307,7 @@ func (k *keywordDiff) compareValues(types []string) {
 	}
 }
 
-func ratOf(n *int) *big.Rat {
+func intToRat(n *int) *big.Rat {
 	if n == nil {
 		return nil
 	}
@@ -346,8 +346,8 @@ func firstSetSubschema(keywords ...any) *subschema {
 	return acceptAll
 }
 
-// itemsOf returns the subschemas of an array's first items, and of all later ones.
-func itemsOf(s *subschema) (first []*subschema, rest *subschema) {
+// arrayItemSchemas returns the subschemas of an array's first items, and of all later ones.
+func arrayItemSchemas(s *subschema) (first []*subschema, rest *subschema) {
 	if tuple, ok := s.Items.([]*subschema); ok {
 		return tuple, firstSetSubschema(s.AdditionalItems, s.UnevaluatedItems)
 	}
@@ -356,16 +356,16 @@ func itemsOf(s *subschema) (first []*subschema, rest *subschema) {
 
 func (k *keywordDiff) compareArrays() {
 	r, w := k.r, k.w
-	k.compareBound("minItems", -1, ratOf(r.MinItems), cmp.Or(ratOf(w.MinItems), new(big.Rat)))
-	k.compareBound("maxItems", 1, ratOf(r.MaxItems), ratOf(w.MaxItems))
+	k.compareBound("minItems", -1, intToRat(r.MinItems), cmp.Or(intToRat(w.MinItems), new(big.Rat)))
+	k.compareBound("maxItems", 1, intToRat(r.MaxItems), intToRat(w.MaxItems))
 	k.reportIfChanged("uniqueItems", r.UniqueItems && !w.UniqueItems)
 	if r.Contains != nil {
 		k.reportIfChanged("contains", w.Contains == nil || k.differ(r.Contains, w.Contains))
-		k.compareBound("minContains", -1, cmp.Or(ratOf(r.MinContains), big.NewRat(1, 1)), cmp.Or(ratOf(w.MinContains), big.NewRat(1, 1)))
-		k.compareBound("maxContains", 1, ratOf(r.MaxContains), ratOf(w.MaxContains))
+		k.compareBound("minContains", -1, cmp.Or(intToRat(r.MinContains), big.NewRat(1, 1)), cmp.Or(intToRat(w.MinContains), big.NewRat(1, 1)))
+		k.compareBound("maxContains", 1, intToRat(r.MaxContains), intToRat(w.MaxContains))
 	}
-	readers, readerRest := itemsOf(r)
-	writers, writerRest := itemsOf(w)
+	readers, readerRest := arrayItemSchemas(r)
+	writers, writerRest := arrayItemSchemas(w)
 	at := func(first []*subschema, rest *subschema, i int) *subschema {
 		if i < len(first) {
 			return first[i]
@@ -382,7 +382,7 @@ func additionalPropertiesOf(s *subschema) *subschema {
 	return firstSetSubschema(s.AdditionalProperties, s.UnevaluatedProperties)
 }
 
-func patternsOf(s *subschema) map[string]*subschema {
+func patternPropertiesOf(s *subschema) map[string]*subschema {
 	byText := map[string]*subschema{}
 	for p, value := range s.PatternProperties {
 		byText[p.String()] = value
@@ -390,8 +390,8 @@ func patternsOf(s *subschema) map[string]*subschema {
 	return byText
 }
 
-// propertyOf returns the subschema that governs a property.
-func (k *keywordDiff) propertyOf(s *subschema, name string) *subschema {
+// schemaForProperty returns the subschema that governs a property.
+func (k *keywordDiff) schemaForProperty(s *subschema, name string) *subschema {
 	if own := s.Properties[name]; own != nil {
 		return own
 	}
@@ -411,7 +411,7 @@ func unionOfKeys[V any](a, b map[string]V) []string {
 func (k *keywordDiff) compareProperties() {
 	r, w := k.r, k.w
 	for _, name := range unionOfKeys(r.Properties, w.Properties) {
-		reader, writer := k.propertyOf(r, k.spendOnMapKey(name)), k.propertyOf(w, name)
+		reader, writer := k.schemaForProperty(r, k.spendOnMapKey(name)), k.schemaForProperty(w, name)
 		switch {
 		case len(k.compareSchemas(reader, writer)) == 0:
 		case writer == acceptAll:
@@ -422,7 +422,7 @@ func (k *keywordDiff) compareProperties() {
 			k.compareNested(name, reader, writer)
 		}
 	}
-	readers, writers := patternsOf(r), patternsOf(w)
+	readers, writers := patternPropertiesOf(r), patternPropertiesOf(w)
 	for p, reader := range r.PatternProperties { // a pattern also governs the named properties that it matches
 		k.spendSteps(len(w.Properties))
 		for name, writer := range w.Properties {
@@ -448,8 +448,8 @@ func (k *keywordDiff) compareObjects() {
 			k.addProblem(name, `it is "required" for the reader without a default, and the writer can leave it out`)
 		}
 	}
-	k.compareBound("minProperties", -1, ratOf(r.MinProperties), cmp.Or(ratOf(w.MinProperties), new(big.Rat)))
-	k.compareBound("maxProperties", 1, ratOf(r.MaxProperties), ratOf(w.MaxProperties))
+	k.compareBound("minProperties", -1, intToRat(r.MinProperties), cmp.Or(intToRat(w.MinProperties), new(big.Rat)))
+	k.compareBound("maxProperties", 1, intToRat(r.MaxProperties), intToRat(w.MaxProperties))
 	k.reportIfChanged("propertyNames", r.PropertyNames != nil && len(k.compareSchemas(r.PropertyNames, cmp.Or(w.PropertyNames, acceptAll))) > 0)
 	for name, needs := range r.Dependencies {
 		k.compareDependency("dependencies", needs, w.Dependencies[k.spendOnMapKey(name)])

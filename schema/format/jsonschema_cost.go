@@ -8,9 +8,9 @@ import (
 	"strings"
 )
 
-// jsonCost charges the budget for compiling a document, in advance. The compiler builds
+// jsonCompileCostEstimator charges the budget for compiling a document, in advance. The compiler builds
 // the path of each subschema, and finds subschemas and ids by linear search.
-type jsonCost struct {
+type jsonCompileCostEstimator struct {
 	*Budget
 	modern               bool
 	byLength             map[int]int     // number of paths of each length; only paths of equal length are compared byte by byte
@@ -20,7 +20,7 @@ type jsonCost struct {
 
 // chargeForCompiling charges b for compiling a document. subschemas counts those of all documents so far.
 func chargeForCompiling(b *Budget, tree any, address string, subschemas int, modern bool) {
-	c := &jsonCost{Budget: b, modern: modern, byLength: map[int]int{}, unindexed: map[[2]any]bool{}}
+	c := &jsonCompileCostEstimator{Budget: b, modern: modern, byLength: map[int]int{}, unindexed: map[[2]any]bool{}}
 	c.chargeValue(tree, len(address), nil, false)
 	c.spendOnSearch(subschemas * (c.ids + c.resources))
 	// For each $ref target outside the definitions, the compiler may copy its index of subschemas and ids.
@@ -28,7 +28,7 @@ func chargeForCompiling(b *Budget, tree any, address string, subschemas int, mod
 }
 
 // chargeValue charges for a JSON value. path is the size of its path and ids. A constant has no subschemas.
-func (c *jsonCost) chargeValue(tree any, path int, resource *object, constant bool) {
+func (c *jsonCompileCostEstimator) chargeValue(tree any, path int, resource *object, constant bool) {
 	if !constant {
 		c.mustSpend(4, 4*path)
 	}
@@ -69,7 +69,7 @@ func (c *jsonCost) chargeValue(tree any, path int, resource *object, constant bo
 	}
 }
 
-func (c *jsonCost) chargeSubschema(path int) {
+func (c *jsonCompileCostEstimator) chargeSubschema(path int) {
 	c.byLength[path]++
 	c.size += path
 	c.spendOnSearch(c.byLength[path] * (1 + path/128))
@@ -78,13 +78,13 @@ func (c *jsonCost) chargeSubschema(path int) {
 // patternParseSteps is the cost of parsing a pattern. Unicode's classes and folded cases are slow to build.
 func patternParseSteps(pattern string) int {
 	steps := len(pattern)/8 + 200*strings.Count(strings.ToLower(pattern), `\p`)
-	if foldsCase.MatchString(pattern) {
+	if caseInsensitiveFlagRegexp.MatchString(pattern) {
 		steps += 2000 * strings.Count(pattern, "-")
 	}
 	return steps
 }
 
-var foldsCase = regexp.MustCompile(`\(\?[a-zU]*i`)
+var caseInsensitiveFlagRegexp = regexp.MustCompile(`\(\?[a-zU]*i`)
 
 func countInstructions(pattern *syntax.Regexp) int {
 	if pattern == nil {

@@ -16,8 +16,8 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 )
 
-// rootFile is the name that Confluent's registry gives to a schema's own file.
-const rootFile = "default"
+// rootProtoFileName is the name that Confluent's registry gives to a schema's own file.
+const rootProtoFileName = "default"
 
 type protoSchema struct {
 	file  linker.Result
@@ -29,18 +29,18 @@ type protoSchema struct {
 }
 
 func parseProtobuf(text string, imports []Import, b *Budget) (language, string, error) {
-	c := &protoCompiler{Budget: b, sources: map[string]string{}, done: map[string]linker.File{rootFile: nil}}
+	c := &protoCompiler{Budget: b, sources: map[string]string{}, done: map[string]linker.File{rootProtoFileName: nil}}
 	for _, i := range imports {
 		c.sources[i.Name] = i.Source.Text
 	}
-	file, err := c.compile(rootFile, text)
+	file, err := c.compile(rootProtoFileName, text)
 	if err != nil {
-		c = &protoCompiler{Budget: b, sources: c.sources, done: map[string]linker.File{rootFile: nil}, lenient: true}
-		if file, err := c.compile(rootFile, text); err == nil {
+		c = &protoCompiler{Budget: b, sources: c.sources, done: map[string]linker.File{rootProtoFileName: nil}, lenient: true}
+		if file, err := c.compile(rootProtoFileName, text); err == nil {
 			return &protoSchema{file, append(c.files, file), c.last, c.declarations}, c.last, nil
 		}
 	}
-	if e, ok := errors.AsType[reporter.ErrorWithPos](err); ok && e.GetPosition().Filename == rootFile && e.GetPosition().Line > 0 {
+	if e, ok := errors.AsType[reporter.ErrorWithPos](err); ok && e.GetPosition().Filename == rootProtoFileName && e.GetPosition().Line > 0 {
 		err = fmt.Errorf("line %d: %w", e.GetPosition().Line, e.Unwrap())
 	}
 	if err != nil {
@@ -92,7 +92,7 @@ func (c *protoCompiler) load(name string) (file linker.File, err error) {
 	} else if text, ok := c.sources[name]; ok {
 		file, err = c.compile(name, text)
 	} else if body, ok := builtInFiles[name]; ok {
-		file, err = c.compile(name, builtInText(name, body))
+		file, err = c.compile(name, builtInProtoSource(name, body))
 	} else {
 		err = fmt.Errorf("the import %q is %w", name, ErrNoReference)
 	}
@@ -205,8 +205,8 @@ func (c *protoCompiler) read(name, text string, validate bool) (parser.Result, e
 		return nil, err
 	}
 	// Kafka Connect writes Confluent's options without their import.
-	if file := parsed.FileDescriptorProto(); usesMeta.MatchString(text) && !slices.Contains(file.GetDependency(), metaFile) {
-		file.Dependency = append(file.Dependency, metaFile)
+	if file := parsed.FileDescriptorProto(); confluentMetaOptionRegexp.MatchString(text) && !slices.Contains(file.GetDependency(), confluentMetaProtoPath) {
+		file.Dependency = append(file.Dependency, confluentMetaProtoPath)
 	}
 	return parsed, nil
 }

@@ -7,14 +7,14 @@ import (
 	"strings"
 )
 
-const metaFile = "confluent/meta.proto"
+const confluentMetaProtoPath = "confluent/meta.proto"
 
-var usesMeta = regexp.MustCompile(`\(\.?confluent\.(file|message|field|enum|enum_value)_meta\)`)
+var confluentMetaOptionRegexp = regexp.MustCompile(`\(\.?confluent\.(file|message|field|enum|enum_value)_meta\)`)
 
 // builtInFiles declares the types that Confluent's serializers import without a
 // reference, besides those of google/protobuf. A file's folder is its package.
 var builtInFiles = map[string]string{
-	metaFile: `import "google/protobuf/descriptor.proto";
+	confluentMetaProtoPath: `import "google/protobuf/descriptor.proto";
 		message Meta { string doc = 1; map<string, string> params = 2; repeated string tags = 3; repeated Rule rules = 4; }
 		message Rule { string name = 1; string doc = 2; string expr = 3; string sql = 4; }
 		extend google.protobuf.FileOptions { Meta file_meta = 1088; }
@@ -24,9 +24,9 @@ var builtInFiles = map[string]string{
 		extend google.protobuf.EnumValueOptions { Meta enum_value_meta = 1088; }`,
 	"confluent/type/decimal.proto": `message Decimal { bytes value = 1; uint32 precision = 2; int32 scale = 3; }`,
 
-	"google/type/calendar_period.proto": enumText("CalendarPeriod", "CALENDAR_PERIOD_UNSPECIFIED DAY WEEK FORTNIGHT MONTH QUARTER HALF YEAR"),
-	"google/type/dayofweek.proto":       enumText("DayOfWeek", "DAY_OF_WEEK_UNSPECIFIED MONDAY TUESDAY WEDNESDAY THURSDAY FRIDAY SATURDAY SUNDAY"),
-	"google/type/month.proto":           enumText("Month", "MONTH_UNSPECIFIED JANUARY FEBRUARY MARCH APRIL MAY JUNE JULY AUGUST SEPTEMBER OCTOBER NOVEMBER DECEMBER"),
+	"google/type/calendar_period.proto": protoEnumSource("CalendarPeriod", "CALENDAR_PERIOD_UNSPECIFIED DAY WEEK FORTNIGHT MONTH QUARTER HALF YEAR"),
+	"google/type/dayofweek.proto":       protoEnumSource("DayOfWeek", "DAY_OF_WEEK_UNSPECIFIED MONDAY TUESDAY WEDNESDAY THURSDAY FRIDAY SATURDAY SUNDAY"),
+	"google/type/month.proto":           protoEnumSource("Month", "MONTH_UNSPECIFIED JANUARY FEBRUARY MARCH APRIL MAY JUNE JULY AUGUST SEPTEMBER OCTOBER NOVEMBER DECEMBER"),
 	"google/type/date.proto":            `message Date { int32 year = 1; int32 month = 2; int32 day = 3; }`,
 	"google/type/decimal.proto":         `message Decimal { string value = 1; }`,
 	"google/type/expr.proto":            `message Expr { string expression = 1; string title = 2; string description = 3; string location = 4; }`,
@@ -50,11 +50,11 @@ var builtInFiles = map[string]string{
 		repeated string address_lines = 9; repeated string recipients = 10; string organization = 11; }`,
 }
 
-func builtInText(name, body string) string {
+func builtInProtoSource(name, body string) string {
 	return fmt.Sprintf(`syntax = "proto3"; package %s; %s`, strings.ReplaceAll(path.Dir(name), "/", "."), body)
 }
 
-func enumText(name, values string) string {
+func protoEnumSource(name, values string) string {
 	var body strings.Builder
 	for number, value := range strings.Fields(values) {
 		fmt.Fprintf(&body, "%s = %d; ", value, number)

@@ -7,15 +7,15 @@ import (
 	pr "google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// protoDiff compares messages by name and fields by number, with the same results as Confluent's registry.
-type protoDiff struct {
+// protoCompatChecker compares messages by name and fields by number, with the same results as Confluent's registry.
+type protoCompatChecker struct {
 	*Budget
 	seen  map[[2]pr.MessageDescriptor]bool
 	found []Problem
 }
 
 func (p *protoSchema) incompatibilities(writer language, b *Budget) []Problem {
-	d := protoDiff{Budget: b, seen: map[[2]pr.MessageDescriptor]bool{}}
+	d := protoCompatChecker{Budget: b, seen: map[[2]pr.MessageDescriptor]bool{}}
 	w := writer.(*protoSchema).file
 	if p.file.Package() != w.Package() {
 		d.found = []Problem{{Reason: fmt.Sprintf("the reader's package is %q, and the writer's is %q", p.file.Package(), w.Package())}}
@@ -28,11 +28,11 @@ func localName(d pr.Descriptor) string {
 	return strings.TrimPrefix(string(d.FullName()), string(d.ParentFile().Package())+".")
 }
 
-func (d *protoDiff) addProblem(at pr.Descriptor, reason string, args ...any) {
+func (d *protoCompatChecker) addProblem(at pr.Descriptor, reason string, args ...any) {
 	d.found = mergeProblems(d.found, Problem{abbreviate(localName(at)), abbreviate(d.spendOnMapKey(fmt.Sprintf(reason, args...)))})
 }
 
-func (d *protoDiff) compareMessages(readers, writers pr.MessageDescriptors) {
+func (d *protoCompatChecker) compareMessages(readers, writers pr.MessageDescriptors) {
 	byName := map[pr.Name]pr.MessageDescriptor{}
 	for _, r := range toSlice(readers) {
 		byName[r.Name()] = r
@@ -48,7 +48,7 @@ func (d *protoDiff) compareMessages(readers, writers pr.MessageDescriptors) {
 	}
 }
 
-func byNumber(m pr.MessageDescriptor) map[pr.FieldNumber]pr.FieldDescriptor {
+func fieldsByNumber(m pr.MessageDescriptor) map[pr.FieldNumber]pr.FieldDescriptor {
 	fields := map[pr.FieldNumber]pr.FieldDescriptor{}
 	for _, f := range toSlice(m.Fields()) {
 		fields[f.Number()] = f
@@ -56,14 +56,14 @@ func byNumber(m pr.MessageDescriptor) map[pr.FieldNumber]pr.FieldDescriptor {
 	return fields
 }
 
-func (d *protoDiff) compareMessage(r, w pr.MessageDescriptor) {
+func (d *protoCompatChecker) compareMessage(r, w pr.MessageDescriptor) {
 	if d.seen[[2]pr.MessageDescriptor{r, w}] {
 		return
 	}
 	d.seen[[2]pr.MessageDescriptor{r, w}] = true
 	d.mustSpend(1+r.Fields().Len()+w.Fields().Len()+r.Messages().Len()+w.Messages().Len(), 1024)
 	d.spendOnSearch(r.Oneofs().Len() * w.Fields().Len())
-	read, written := byNumber(r), byNumber(w)
+	read, written := fieldsByNumber(r), fieldsByNumber(w)
 	// first maps each oneof of the reader to the writer's field for the first member that both schemas have.
 	first := map[pr.OneofDescriptor]pr.FieldDescriptor{}
 	kept := map[pr.OneofDescriptor]bool{} // the writer's oneofs of which the reader has a member
@@ -97,8 +97,8 @@ func (d *protoDiff) compareMessage(r, w pr.MessageDescriptor) {
 	d.compareMessages(r.Messages(), w.Messages())
 }
 
-// wireClass returns the same string for scalar types that are wire-compatible with each other.
-func wireClass(f pr.FieldDescriptor) string {
+// wireCompatibilityClass returns the same string for scalar types that are wire-compatible with each other.
+func wireCompatibilityClass(f pr.FieldDescriptor) string {
 	switch f.Kind() {
 	case pr.Int32Kind, pr.Int64Kind, pr.Uint32Kind, pr.Uint64Kind, pr.BoolKind, pr.EnumKind:
 		return "varint"
@@ -122,7 +122,7 @@ func wireClass(f pr.FieldDescriptor) string {
 
 func typeName(f pr.FieldDescriptor) string {
 	if f.Message() != nil {
-		return wireClass(f)
+		return wireCompatibilityClass(f)
 	}
 	return f.Kind().String()
 }
@@ -132,16 +132,16 @@ func label(f pr.FieldDescriptor) string {
 	return textIf(f.Cardinality() != pr.Optional || f.HasOptionalKeyword(), f.Cardinality().String())
 }
 
-func (d *protoDiff) compareField(at, r, w pr.FieldDescriptor) {
+func (d *protoCompatChecker) compareField(at, r, w pr.FieldDescriptor) {
 	switch {
-	case d.spendOnMapKey(wireClass(r)) != d.spendOnMapKey(wireClass(w)):
+	case d.spendOnMapKey(wireCompatibilityClass(r)) != d.spendOnMapKey(wireCompatibilityClass(w)):
 		d.addProblem(at, "number %d is %s for the reader, and %s for the writer", at.Number(), typeName(r), typeName(w))
 	case r.IsMap():
 		d.compareField(at, r.MapKey(), w.MapKey())
 		d.compareField(at, r.MapValue(), w.MapValue())
 	case r.Message() != nil:
 		d.compareMessage(r.Message(), w.Message())
-	case at == r && wireClass(r) != "bytes" && label(r) != "" && label(w) != "" && label(r) != label(w):
+	case at == r && wireCompatibilityClass(r) != "bytes" && label(r) != "" && label(w) != "" && label(r) != label(w):
 		d.addProblem(at, "number %d is %s for the reader, and %s for the writer", at.Number(), label(r), label(w))
 	}
 }

@@ -57,7 +57,7 @@ func printProto(s *protoSchema, normalize bool, b *Budget) string {
 	}
 	printSection(p, imports, func(text string) { p.line("%s", text) })
 	printSection(p, p.options(s.file), p.option)
-	p.declarations(s.file, standaloneMessages(s.file.Messages(), s.file.Extensions()))
+	p.printDeclarations(s.file, standaloneMessages(s.file.Messages(), s.file.Extensions()))
 	printSection(p, toSlice(s.file.Services()), p.service)
 	return p.String()
 }
@@ -112,8 +112,8 @@ func (p *protoPrinter) block(head string, d pr.Descriptor, body func()) {
 
 func (p *protoPrinter) option(text string) { p.line("option %s;", text) }
 
-// inlineMessage returns the message that a map or a group declares, or nil.
-func inlineMessage(f pr.FieldDescriptor) pr.MessageDescriptor {
+// mapOrGroupMessage returns the message that a map or a group declares, or nil.
+func mapOrGroupMessage(f pr.FieldDescriptor) pr.MessageDescriptor {
 	if f.IsMap() || f.Kind() == pr.GroupKind && f.Syntax() == pr.Proto2 {
 		return f.Message()
 	}
@@ -124,7 +124,7 @@ func inlineMessage(f pr.FieldDescriptor) pr.MessageDescriptor {
 func standaloneMessages(messages pr.MessageDescriptors, extensions pr.ExtensionDescriptors, fields ...pr.FieldDescriptor) []pr.MessageDescriptor {
 	inlined := map[pr.MessageDescriptor]bool{}
 	for _, f := range append(toSlice(extensions), fields...) {
-		inlined[inlineMessage(f)] = true
+		inlined[mapOrGroupMessage(f)] = true
 	}
 	return slices.DeleteFunc(toSlice(messages), func(m pr.MessageDescriptor) bool { return inlined[m] })
 }
@@ -135,7 +135,7 @@ type scope interface {
 	Extensions() pr.ExtensionDescriptors
 }
 
-func (p *protoPrinter) declarations(s scope, messages []pr.MessageDescriptor) {
+func (p *protoPrinter) printDeclarations(s scope, messages []pr.MessageDescriptor) {
 	if len(messages) > 0 {
 		printSection(p, messages, p.message)
 		for _, e := range toSlice(s.Enums()) {
@@ -150,15 +150,15 @@ func (p *protoPrinter) declarations(s scope, messages []pr.MessageDescriptor) {
 }
 
 func (p *protoPrinter) message(m pr.MessageDescriptor) {
-	p.block("message "+string(m.Name()), m, func() { p.members(m) })
+	p.block("message "+string(m.Name()), m, func() { p.printMessageBody(m) })
 }
 
-func (p *protoPrinter) members(m pr.MessageDescriptor) {
+func (p *protoPrinter) printMessageBody(m pr.MessageDescriptor) {
 	var ranges []string
 	for _, r := range toSlice(m.ReservedRanges()) {
 		ranges = append(ranges, formatRange(int(r[0]), int(r[1]-1), int(protowire.MaxValidNumber)))
 	}
-	p.reserved(ranges, m.ReservedNames())
+	p.printReserved(ranges, m.ReservedNames())
 	fields := toSlice(m.Fields())
 	nested := standaloneMessages(m.Messages(), m.Extensions(), fields...)
 	// Keep map and group fields in place among nested messages: they declare messages, so moving them changes message indexes.
@@ -174,7 +174,7 @@ func (p *protoPrinter) members(m pr.MessageDescriptor) {
 		p.WriteByte('\n')
 	}
 	for _, f := range fields {
-		for own := inlineMessage(f); own != nil && len(nested) > 0 && nested[0].Index() < own.Index(); nested = nested[1:] {
+		for own := mapOrGroupMessage(f); own != nil && len(nested) > 0 && nested[0].Index() < own.Index(); nested = nested[1:] {
 			p.message(nested[0])
 		}
 		if oneof := oneofOf(f); oneof == nil {
@@ -186,7 +186,7 @@ func (p *protoPrinter) members(m pr.MessageDescriptor) {
 	printSection(p, toSlice(m.ExtensionRanges()), func(r [2]pr.FieldNumber) {
 		p.line("extensions %s;", formatRange(int(r[0]), int(r[1]-1), int(protowire.MaxValidNumber)))
 	})
-	p.declarations(m, nested)
+	p.printDeclarations(m, nested)
 }
 
 // oneofOf returns the oneof that contains f, or nil. It ignores the synthetic oneof of a proto3 optional field.
@@ -207,7 +207,7 @@ func formatRange(first, last, highest int) string {
 	return fmt.Sprintf("%d to %d", first, last)
 }
 
-func (p *protoPrinter) reserved(items []string, names pr.Names) {
+func (p *protoPrinter) printReserved(items []string, names pr.Names) {
 	for _, name := range toSlice(names) {
 		if p.file.Syntax() == pr.Editions {
 			items = append(items, string(name))
@@ -237,9 +237,9 @@ func (p *protoPrinter) field(f pr.FieldDescriptor) {
 	if !f.IsExtension() && f.HasJSONName() && f.JSONName() != camelCase(string(f.Name())) {
 		options = append(options, "json_name = "+quoteProto(f.JSONName()))
 	}
-	tail := fmt.Sprintf(" = %d%s", f.Number(), bracketed(append(options, p.options(f)...)))
-	if group := inlineMessage(f); group != nil && !f.IsMap() {
-		p.block(label+"group "+string(group.Name())+tail, group, func() { p.members(group) })
+	tail := fmt.Sprintf(" = %d%s", f.Number(), formatBracketedOptions(append(options, p.options(f)...)))
+	if group := mapOrGroupMessage(f); group != nil && !f.IsMap() {
+		p.block(label+"group "+string(group.Name())+tail, group, func() { p.printMessageBody(group) })
 		return
 	}
 	p.line("%s%s %s%s;", label, p.typeOf(f, f), f.Name(), tail)
@@ -256,7 +256,7 @@ func camelCase(name string) string {
 	return strings.Join(words, "")
 }
 
-func bracketed(options []string) string {
+func formatBracketedOptions(options []string) string {
 	return textIf(len(options) > 0, " ["+strings.Join(options, ", ")+"]")
 }
 
@@ -305,12 +305,14 @@ func (p *protoPrinter) enum(e pr.EnumDescriptor) {
 		for _, r := range toSlice(e.ReservedRanges()) {
 			ranges = append(ranges, formatRange(int(r[0]), int(r[1]), math.MaxInt32))
 		}
-		p.reserved(ranges, e.ReservedNames())
+		p.printReserved(ranges, e.ReservedNames())
 		values := toSlice(e.Values())
 		if p.normalize { // the first value is the default, and the first alias is the name in JSON
 			slices.SortStableFunc(values[1:], func(a, b pr.EnumValueDescriptor) int { return cmp.Compare(a.Number(), b.Number()) })
 		}
-		printSection(p, values, func(v pr.EnumValueDescriptor) { p.line("%s = %d%s;", v.Name(), v.Number(), bracketed(p.options(v))) })
+		printSection(p, values, func(v pr.EnumValueDescriptor) {
+			p.line("%s = %d%s;", v.Name(), v.Number(), formatBracketedOptions(p.options(v)))
+		})
 	})
 }
 
@@ -343,10 +345,10 @@ func (p *protoPrinter) options(d pr.Descriptor) []string {
 	if err != nil {
 		panic(abortPanic{fmt.Errorf("the options of %s: %w", d.FullName(), err)})
 	}
-	return p.assignments(known, " = ", func(f pr.FieldDescriptor) string { return "(" + p.relativeName(f, d) + ")" })
+	return p.formatFieldAssignments(known, " = ", func(f pr.FieldDescriptor) string { return "(" + p.relativeName(f, d) + ")" })
 }
 
-func (p *protoPrinter) assignments(m pr.Message, sign string, extension func(pr.FieldDescriptor) string) (list []string) {
+func (p *protoPrinter) formatFieldAssignments(m pr.Message, sign string, extension func(pr.FieldDescriptor) string) (list []string) {
 	var fields []pr.FieldDescriptor
 	for f := range m.Range {
 		fields = append(fields, f)
@@ -393,7 +395,7 @@ func (p *protoPrinter) value(f pr.FieldDescriptor, value pr.Value) string {
 			return p.spendOnMapKey(string(named.Name()))
 		}
 	case pr.Message:
-		return "{ " + strings.Join(p.assignments(v, ": ", pr.FieldDescriptor.TextName), ", ") + " }"
+		return "{ " + strings.Join(p.formatFieldAssignments(v, ": ", pr.FieldDescriptor.TextName), ", ") + " }"
 	}
 	return value.String()
 }

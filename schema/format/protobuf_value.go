@@ -19,8 +19,8 @@ import (
 	"google.golang.org/protobuf/types/dynamicpb"
 )
 
-// readIndexes decodes the Confluent message indexes that start a payload. It returns their message and the remaining bytes.
-func (p *protoSchema) readIndexes(payload []byte) (pr.MessageDescriptor, []byte, error) {
+// readMessageIndexes decodes the Confluent message indexes that start a payload. It returns their message and the remaining bytes.
+func (p *protoSchema) readMessageIndexes(payload []byte) (pr.MessageDescriptor, []byte, error) {
 	count, n := binary.Varint(payload)
 	if n <= 0 || count < 0 || count > MaxDepth {
 		return nil, nil, errors.New("the payload does not start with message indexes")
@@ -32,7 +32,7 @@ func (p *protoSchema) readIndexes(payload []byte) (pr.MessageDescriptor, []byte,
 		var index int64
 		if count > 0 {
 			if index, n = binary.Varint(payload); n <= 0 {
-				return nil, nil, errCutShort
+				return nil, nil, errTruncatedPayload
 			}
 			payload = payload[n:]
 		}
@@ -51,7 +51,7 @@ func (p *protoSchema) readIndexes(payload []byte) (pr.MessageDescriptor, []byte,
 	return message, payload, nil
 }
 
-func appendIndexes(out []byte, message pr.Descriptor) []byte {
+func appendMessageIndexes(out []byte, message pr.Descriptor) []byte {
 	var indexes []int
 	for d := message; d.Parent() != nil; d = d.Parent() {
 		indexes = append(indexes, d.Index())
@@ -79,7 +79,7 @@ func (s *Schema) Message(name string) (pr.MessageDescriptor, error) {
 // MessageOf returns the full name of a Protobuf payload's message, and "" for any other payload.
 func (s *Schema) MessageOf(payload []byte) string {
 	if p, ok := s.language.(*protoSchema); ok {
-		if message, _, err := p.readIndexes(payload); err == nil {
+		if message, _, err := p.readMessageIndexes(payload); err == nil {
 			return string(message.FullName())
 		}
 	}
@@ -138,11 +138,11 @@ func (m *protoSizeChecker) checkMessage(d pr.MessageDescriptor, payload []byte, 
 	for len(payload) > 0 {
 		number, kind, tag := protowire.ConsumeTag(payload)
 		if tag < 0 {
-			return errCutShort
+			return errTruncatedPayload
 		}
 		size := protowire.ConsumeFieldValue(number, kind, payload[tag:])
 		if size < 0 {
-			return errCutShort
+			return errTruncatedPayload
 		}
 		value := payload[tag : tag+size]
 		payload = payload[tag+size:]
@@ -227,7 +227,7 @@ func (m *protoSizeChecker) checkField(f pr.FieldDescriptor, kind protowire.Type,
 }
 
 func (p *protoSchema) decode(payload []byte) ([]byte, error) {
-	descriptor, payload, err := p.readIndexes(payload)
+	descriptor, payload, err := p.readMessageIndexes(payload)
 	if err != nil {
 		return nil, err
 	}
@@ -259,17 +259,17 @@ func (p *protoSchema) encode(text []byte, name string) ([]byte, error) {
 		return nil, addFieldToError(text, err)
 	}
 	if bytes.Contains(text, []byte(`"NaN"`)) {
-		useCommonNaN(message)
+		canonicalizeNaNs(message)
 	}
-	return proto.MarshalOptions{Deterministic: true}.MarshalAppend(appendIndexes(nil, descriptor), message)
+	return proto.MarshalOptions{Deterministic: true}.MarshalAppend(appendMessageIndexes(nil, descriptor), message)
 }
 
-func useCommonNaN(m pr.Message) {
+func canonicalizeNaNs(m pr.Message) {
 	replace := func(v pr.Value) pr.Value {
 		if inner, ok := v.Interface().(pr.Message); ok {
-			useCommonNaN(inner)
+			canonicalizeNaNs(inner)
 		} else if number, ok := v.Interface().(float64); ok && math.IsNaN(number) {
-			return pr.ValueOfFloat64(commonNaN)
+			return pr.ValueOfFloat64(canonicalNaN)
 		}
 		return v
 	}
@@ -289,12 +289,12 @@ func useCommonNaN(m pr.Message) {
 	}
 }
 
-var protoPosition = regexp.MustCompile(`\(line 1:(\d+)\): (.*)`)
+var protojsonErrorPositionRegexp = regexp.MustCompile(`\(line 1:(\d+)\): (.*)`)
 
 // addFieldToError replaces the column in an error of protojson with the field at that column.
 // The library gives the position only as text. An error without one stays as it is.
 func addFieldToError(text []byte, err error) error {
-	match := protoPosition.FindStringSubmatch(err.Error())
+	match := protojsonErrorPositionRegexp.FindStringSubmatch(err.Error())
 	if match == nil {
 		return err
 	}
@@ -307,5 +307,5 @@ func addFieldToError(text []byte, err error) error {
 			break
 		}
 	}
-	return prefixFieldPath(pathOf(slices.Collect(d.StackPointer().Tokens())), fieldErrorf("%s", match[2]))
+	return prefixFieldPath(jsonPointerToPath(slices.Collect(d.StackPointer().Tokens())), fieldErrorf("%s", match[2]))
 }

@@ -23,8 +23,8 @@ const (
 )
 
 var (
-	errTooDeep    = fmt.Errorf("nested more than %d levels deep", MaxDepth)
-	errReferences = fmt.Errorf("the references are too large: the limits are %d schemas and %d MiB", MaxImports, maxTotalBytes>>20)
+	errTooDeep            = fmt.Errorf("nested more than %d levels deep", MaxDepth)
+	errReferencesTooLarge = fmt.Errorf("the references are too large: the limits are %d schemas and %d MiB", MaxImports, maxTotalBytes>>20)
 )
 
 // ErrNoReference is Parse's error for an import or a $ref that [Source.Imports] lacks.
@@ -143,7 +143,7 @@ func ParseWithBudget(job *Budget, source Source, registered bool) (_ *Schema, er
 	}
 	if err == nil {
 		// Check the canonical text too: it can be longer than the source, and must remain parseable.
-		err = checkText(s.text)
+		err = checkSchemaText(s.text)
 	}
 	if err != nil {
 		return nil, err
@@ -151,7 +151,7 @@ func ParseWithBudget(job *Budget, source Source, registered bool) (_ *Schema, er
 	return s, nil
 }
 
-func checkText(text string) error {
+func checkSchemaText(text string) error {
 	switch {
 	case len(text) > MaxSchemaBytes:
 		return fmt.Errorf("the schema is too large: it has %d bytes, and the limit is %d", len(text), MaxSchemaBytes)
@@ -169,11 +169,11 @@ func flattenImports(root Source, b *Budget) ([]Import, error) {
 	seen, total := map[string]bool{}, 0
 	var visit func(Source) error
 	visit = func(source Source) error {
-		if err := checkText(source.Text); err != nil {
+		if err := checkSchemaText(source.Text); err != nil {
 			return err
 		}
 		if total += len(source.Text); total > maxTotalBytes || len(seen) > MaxImports {
-			return errReferences
+			return errReferencesTooLarge
 		}
 		b.mustSpend(20+len(source.Text)/8, len(source.Text))
 		for _, i := range source.Imports {
@@ -251,7 +251,7 @@ func (s *Schema) Body(payload []byte) (_ protoreflect.MessageDescriptor, body []
 	defer recoverAsError(&err)
 	switch language := s.language.(type) {
 	case *protoSchema:
-		message, body, err := language.readIndexes(payload)
+		message, body, err := language.readMessageIndexes(payload)
 		if err == nil {
 			err = (&protoSizeChecker{Budget: ValueBudget(), schema: language, opaque: true}).checkMessage(message, body, 1)
 		}

@@ -208,7 +208,7 @@ func TestValuesAreBounded(t *testing.T) {
 		"nulls":         {parse(t, Avro, `{"type":"array","items":"null"}`), binary.AppendVarint(nil, 1<<60), ErrTooLarge},
 		"empty records": {parse(t, Avro, strings.ReplaceAll(doubling, `"default":{},`, "")), nil, ErrTooLarge},
 		"a linked list": {parse(t, Avro, avroField(`["null","R"]`)), bytes.Repeat([]byte{2}, 1<<20), errTooDeep},
-		"a long string": {parse(t, Avro, `"string"`), binary.AppendVarint(nil, 1<<40), errCutShort},
+		"a long string": {parse(t, Avro, `"string"`), binary.AppendVarint(nil, 1<<40), errTruncatedPayload},
 		"messages":      {parse(t, Protobuf, orderProto), append([]byte{2, 4}, boxes...), errTooDeep},
 		"Any in Any":    {parse(t, Protobuf, orderProto), append([]byte{2, 4}, anys...), errTooDeep},
 		"many messages": {parse(t, Protobuf, orderProto), append([]byte{0}, bytes.Repeat([]byte{0x22, 0}, MaxValueItems)...), ErrTooLarge},
@@ -250,7 +250,7 @@ func FuzzDecode(f *testing.F) {
 		}
 		message := ""
 		if p, ok := s.language.(*protoSchema); ok {
-			descriptor, _, _ := p.readIndexes(payload)
+			descriptor, _, _ := p.readMessageIndexes(payload)
 			if message = string(descriptor.FullName()); descriptor.IsMapEntry() {
 				return
 			}

@@ -52,7 +52,7 @@ func (s *State) parseCandidate(subject string, in Schema, normalize, deleted boo
 			return c, invalidSchemaError(err)
 		}
 		c.loose = true
-		slices.SortStableFunc(c.References, byName)
+		slices.SortStableFunc(c.References, compareReferenceNames)
 	} else if c.Type == format.Protobuf {
 		// Detect a base64 Protobuf descriptor, which lacks the comments and layout of its source file.
 		_, err := base64.StdEncoding.DecodeString(in.Text)
@@ -61,7 +61,7 @@ func (s *State) parseCandidate(subject string, in Schema, normalize, deleted boo
 	return c, nil
 }
 
-func byName(a, b Reference) int { return strings.Compare(a.Name, b.Name) }
+func compareReferenceNames(a, b Reference) int { return strings.Compare(a.Name, b.Name) }
 
 // Parse parses a registered schema with all that it refers to.
 func (s *State) Parse(schema Schema) (*format.Schema, error) { return s.parse(schema, true) }
@@ -107,7 +107,9 @@ func (s *State) findVersion(c candidateSchema, versions []Version) (Version, boo
 	if !c.loose {
 		return Version{}, false
 	}
-	sorted := func(refs []Reference) []Reference { return slices.SortedStableFunc(slices.Values(refs), byName) }
+	sorted := func(refs []Reference) []Reference {
+		return slices.SortedStableFunc(slices.Values(refs), compareReferenceNames)
+	}
 	normal, _ := c.parsed.Normalized(s.budget)
 	for _, v := range slices.Backward(versions) {
 		if old := s.Schema(v.ID); old.Type == c.Type && slices.Equal(sorted(old.References), sorted(c.References)) {

@@ -8,8 +8,8 @@ import (
 	"unicode/utf8"
 )
 
-// subjectMax bounds the bytes of a subject's name.
-const subjectMax = 1024
+// subjectNameBytesMax bounds the bytes of a subject's name.
+const subjectNameBytesMax = 1024
 
 // Op is a kind of Change.
 type Op string
@@ -41,7 +41,7 @@ type Change struct {
 	Permanent bool     `json:"permanent"`
 	Force     bool     `json:"force"`
 
-	review *reviewResult
+	review *schemaCheckResult
 }
 
 // Outcome is the answer to a Change.
@@ -85,8 +85,8 @@ func (s *State) Decide(c Change, t IDContext) (Decision, error) {
 
 func checkSubject(name string) error {
 	switch {
-	case len(name) > subjectMax:
-		return Errorf(codeInvalidSubject, "The specified subject is not valid: it has more than %d bytes.", subjectMax)
+	case len(name) > subjectNameBytesMax:
+		return Errorf(codeInvalidSubject, "The specified subject is not valid: it has more than %d bytes.", subjectNameBytesMax)
 	case !utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl) || name == "." || name == "..":
 		return Errorf(codeInvalidSubject, "The specified subject %q is not valid.", name)
 	case strings.HasPrefix(name, ":."):
@@ -96,7 +96,7 @@ func checkSubject(name string) error {
 }
 
 func (s *State) register(c Change, t IDContext) (Decision, error) {
-	in, err := s.reviewOf(c)
+	in, err := s.schemaCheckResultOf(c)
 	if err != nil {
 		return Decision{}, err
 	}
@@ -113,7 +113,7 @@ func (s *State) register(c Change, t IDContext) (Decision, error) {
 		return Decision{}, Errorf(codeIncompatible, "Schema being registered is incompatible with an earlier schema for subject %q, under the level %s: %s",
 			c.Subject, in.basis.settings.Level, strings.Join(in.problems, "; "))
 	}
-	id, first, err := s.idFor(c.ID, in.schema, t)
+	id, first, err := s.findOrAllocateID(c.ID, in.schema, t)
 	if first != nil || err != nil {
 		return Decision{Record: first, Again: true}, err
 	}
@@ -153,8 +153,8 @@ func (s *State) newVersionNumber(c Change, imports bool) (int, error) {
 	return c.Version, nil
 }
 
-// idFor returns the id of a schema. want is the id that an import asks for, or 0.
-func (s *State) idFor(want int, schema Schema, t IDContext) (id int, first *Record, err error) {
+// findOrAllocateID returns the id of a schema. want is the id that an import asks for, or 0.
+func (s *State) findOrAllocateID(want int, schema Schema, t IDContext) (id int, first *Record, err error) {
 	known := s.byDigest[schema.digest()]
 	switch {
 	case want == 0 && known != nil:

@@ -51,7 +51,9 @@ func (e *Error) Status() int {
 	return e.Code
 }
 
-func noSubject(name string) *Error { return Errorf(CodeNoSubject, "Subject '%s' not found.", name) }
+func subjectNotFoundError(name string) *Error {
+	return Errorf(CodeNoSubject, "Subject '%s' not found.", name)
+}
 
 // NoSchema is the error for an id that no version has.
 func NoSchema(id int) *Error { return Errorf(CodeNoSchema, "Schema %d not found", id) }

@@ -29,7 +29,7 @@ func (s *State) Versions(subject string, deleted bool) ([]Version, error) {
 	if out := copyVersions(s.subjects[subject], deleted); out != nil {
 		return out, nil
 	}
-	return nil, noSubject(subject)
+	return nil, subjectNotFoundError(subject)
 }
 
 // Version returns a version by its number, or the Latest.

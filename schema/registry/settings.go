@@ -77,7 +77,7 @@ func (s *State) setConfig(c Change) (Decision, error) {
 func (s *State) clearConfig(c Change) (Decision, error) {
 	before, err := s.Config(c.Subject, false)
 	if err != nil {
-		return Decision{}, noSubject(c.Subject)
+		return Decision{}, subjectNotFoundError(c.Subject)
 	}
 	return s.replaceSettings(c.Subject, Settings{Mode: s.settings[c.Subject].Mode}, before), s.checkWritable(c.Subject)
 }
@@ -98,7 +98,7 @@ func (s *State) setMode(c Change) (Decision, error) {
 func (s *State) clearMode(c Change) (Decision, error) {
 	before, err := s.Mode(c.Subject, false)
 	if err != nil {
-		return Decision{}, noSubject(c.Subject)
+		return Decision{}, subjectNotFoundError(c.Subject)
 	}
 	own := s.settings[c.Subject]
 	own.Mode = ""

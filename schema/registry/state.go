@@ -125,12 +125,12 @@ func (s *State) Apply(offset cluster.Offset, value []byte) error {
 	}
 	switch r.Kind {
 	case kindVersion:
-		s.remove(r.Subject, append(r.Drops, r.Version))
-		s.add(r)
+		s.removeVersions(r.Subject, append(r.Drops, r.Version))
+		s.addVersion(r)
 	case kindDelete:
 		s.markDeleted(r.Subject, r.Drops)
 	case kindPurge:
-		s.remove(r.Subject, r.Drops)
+		s.removeVersions(r.Subject, r.Drops)
 		if r.Whole {
 			delete(s.settings, r.Subject)
 		}
@@ -144,7 +144,7 @@ func (s *State) Apply(offset cluster.Offset, value []byte) error {
 	return nil
 }
 
-func (s *State) add(r Record) {
+func (s *State) addVersion(r Record) {
 	if s.entries[r.ID] == nil {
 		d := r.Schema.digest()
 		s.entries[r.ID], s.byDigest[d] = &schemaEntry{Schema: r.Schema}, append(s.byDigest[d], r.ID)
@@ -179,7 +179,7 @@ func (s *State) markDeleted(subject string, numbers []int) {
 	}
 }
 
-func (s *State) remove(subject string, numbers []int) {
+func (s *State) removeVersions(subject string, numbers []int) {
 	for _, n := range numbers {
 		at, found := s.versionIndex(subject, n)
 		if !found {

@@ -58,7 +58,7 @@ func (r *Registry) changeAsLeader(ctx context.Context, q changeRequest) (v chang
 // subject changed meanwhile.
 func (r *Registry) reviewAndCommit(ctx context.Context, q changeRequest) (out registry.Outcome, err error) {
 	for err = registry.ErrStaleReview; errors.Is(err, registry.ErrStaleReview); {
-		if err = r.replayTo(ctx, q.Leadership); err == nil {
+		if err = r.replayFromLeader(ctx, q.Leadership); err == nil {
 			err = r.runQuery(ctx, func(s *registry.State) (err error) {
 				q.Change, err = s.Review(q.Change)
 				return err
@@ -77,13 +77,13 @@ func (r *Registry) commit(ctx context.Context, q changeRequest) (out registry.Ou
 	if err != nil {
 		return out, err
 	}
-	leave, err := acquire(ctx, r.deciding)
+	leave, err := acquireSemaphore(ctx, r.deciding)
 	if err != nil {
 		return out, err
 	}
 	defer leave()
 	for {
-		if err := r.replayTo(ctx, q.Leadership); err != nil {
+		if err := r.replayFromLeader(ctx, q.Leadership); err != nil {
 			return out, err
 		}
 		lastID := r.cfg.Image().LastSchemaID()

@@ -19,7 +19,7 @@ type queryQueue struct {
 // queryQueues bounds the memory of all parsing, and keeps cheap queries from waiting for costly ones (L5).
 type queryQueues []queryQueue
 
-func newQueues() queryQueues {
+func newQueryQueues() queryQueues {
 	tokens := func(n int) chan struct{} { return make(chan struct{}, n) }
 	const unlimited = 1 << 30
 	return queryQueues{
@@ -48,11 +48,11 @@ func (q queryQueue) run(ctx context.Context, s *registry.State, query func(*regi
 	case q.admitted <- struct{}{}:
 		defer func() { <-q.admitted }()
 	default:
-		return unavailable("too many large schemas wait to be parsed")
+		return unavailableError("too many large schemas wait to be parsed")
 	}
-	leave, err := acquire(ctx, q.running)
+	leave, err := acquireSemaphore(ctx, q.running)
 	if err != nil {
-		return unavailable(err)
+		return unavailableError(err)
 	}
 	defer leave()
 	return query(s)

@@ -58,7 +58,7 @@ type Registry struct {
 
 // New returns a registry that answers other brokers at once.
 func New(cfg Config) *Registry {
-	r := &Registry{cfg: cfg, deciding: make(chan struct{}, 1), replaying: make(chan struct{}, 1), queues: newQueues(), state: registry.New()}
+	r := &Registry{cfg: cfg, deciding: make(chan struct{}, 1), replaying: make(chan struct{}, 1), queues: newQueryQueues(), state: registry.New()}
 	peer.Handle(cfg.Mesh, readMethod, peer.InterBroker, func(ctx context.Context, _ peer.Identity, q readRequest) (readResponse, error) {
 		return r.readAsLeader(ctx, q)
 	})
@@ -132,7 +132,7 @@ func (r *Registry) Change(ctx context.Context, c registry.Change) (out registry.
 		case v.Refusal != nil:
 			return v.Refusal
 		case v.Unknown && !c.Op.Repeatable():
-			return unavailable("the change may or may not have been made: " + v.Failure)
+			return unavailableError("the change may or may not have been made: " + v.Failure)
 		case v.Failure != "":
 			return errors.New(v.Failure)
 		}
@@ -141,7 +141,7 @@ func (r *Registry) Change(ctx context.Context, c registry.Change) (out registry.
 	return out, err
 }
 
-func unavailable(cause any) *registry.Error {
+func unavailableError(cause any) *registry.Error {
 	return registry.Errorf(registry.CodeUnavailable, "The schema registry cannot answer now: %v", cause)
 }
 
@@ -159,7 +159,7 @@ func retry(ctx context.Context, limit time.Duration, attempt func(context.Contex
 			cause = err
 		}
 		if !chans.Sleep(ctx, pause) {
-			return unavailable(cause)
+			return unavailableError(cause)
 		}
 	}
 }
@@ -191,13 +191,13 @@ func (r *Registry) findLeader(ctx context.Context) (at leadership, exists bool, 
 	t, exists := img.Topic(cluster.SchemasTopic)
 	switch {
 	case !exists && notOwn != nil:
-		return at, false, unavailable(notOwn)
+		return at, false, unavailableError(notOwn)
 	case !exists && (img.Recovering() || img.HasUnrecoveredState()):
-		return at, false, unavailable("the store may have schemas of the lost cluster; finish `strandline tier recover --execute`, or give the rest up with --leave-rest")
+		return at, false, unavailableError("the store may have schemas of the lost cluster; finish `strandline tier recover --execute`, or give the rest up with --leave-rest")
 	case !exists:
 		return at, false, nil
 	case !t.Internal:
-		return at, true, unavailable("a client or an earlier release has made the topic " + cluster.SchemasTopic +
+		return at, true, unavailableError("a client or an earlier release has made the topic " + cluster.SchemasTopic +
 			"; if a recovery made it, recover again with this release, and otherwise delete it")
 	case len(t.Partitions) == 0 || t.Partitions[0].Leader == cluster.NoBroker:
 		return at, true, errors.New(cluster.SchemasTopic + " has no leader; see `strandline cluster status`")
@@ -267,8 +267,8 @@ func callLeader[Reply any](ctx context.Context, r *Registry, at leadership, meth
 	return reply, nil
 }
 
-// acquire takes a slot of a semaphore, and returns the function that releases it.
-func acquire(ctx context.Context, turn chan struct{}) (leave func(), _ error) {
+// acquireSemaphore takes a slot of a semaphore, and returns the function that releases it.
+func acquireSemaphore(ctx context.Context, turn chan struct{}) (leave func(), _ error) {
 	select {
 	case turn <- struct{}{}:
 		return func() { <-turn }, nil

@@ -46,12 +46,12 @@ func (r *Registry) catchUp(ctx context.Context) error {
 	if err != nil || !exists {
 		return err
 	}
-	return r.replayTo(ctx, at)
+	return r.replayFromLeader(ctx, at)
 }
 
-// replayTo applies the leader's log up to its high watermark. Records applied before an error are kept.
-func (r *Registry) replayTo(ctx context.Context, at leadership) error {
-	leave, err := acquire(ctx, r.replaying)
+// replayFromLeader applies the leader's log up to its high watermark. Records applied before an error are kept.
+func (r *Registry) replayFromLeader(ctx context.Context, at leadership) error {
+	leave, err := acquireSemaphore(ctx, r.replaying)
 	if err != nil {
 		return err
 	}
@@ -84,7 +84,7 @@ func (r *Registry) apply(p readResponse) error {
 	for _, rec := range p.Records {
 		if err := r.state.Apply(rec.Offset, rec.Value); err != nil {
 			r.state, r.replay = registry.New(), replayPosition{}
-			return unavailable(err)
+			return unavailableError(err)
 		}
 	}
 	r.replay = p.To

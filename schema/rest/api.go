@@ -197,8 +197,8 @@ func (c *call) authorizeAsReference(ctx context.Context) error {
 	})
 }
 
-// topicOf returns the name under which ACLs cover a subject.
-func topicOf(subject string) string {
+// aclTopicOfSubject returns the name under which ACLs cover a subject.
+func aclTopicOfSubject(subject string) string {
 	topic, found := strings.CutSuffix(subject, "-value")
 	if !found {
 		topic = strings.TrimSuffix(subject, "-key")
@@ -207,10 +207,10 @@ func topicOf(subject string) string {
 }
 
 func (c *call) authorizeSubject(op access.Operation, subject string) error {
-	if c.rights.May(op, access.Topic, topicOf(subject)) {
+	if c.rights.May(op, access.Topic, aclTopicOfSubject(subject)) {
 		return nil
 	}
-	return registry.Errorf(registry.CodeForbidden, "%s lacks %s on the topic %s, which covers the subject %s", c.rights.Principal, op, topicOf(subject), subject)
+	return registry.Errorf(registry.CodeForbidden, "%s lacks %s on the topic %s, which covers the subject %s", c.rights.Principal, op, aclTopicOfSubject(subject), subject)
 }
 
 func (c *call) authorizeAlterCluster() error {
@@ -221,7 +221,7 @@ func (c *call) authorizeAlterCluster() error {
 }
 
 func (c *call) mayDescribe(subject string) bool {
-	return c.rights.MayList(access.Describe, access.Topic, topicOf(subject))
+	return c.rights.MayList(access.Describe, access.Topic, aclTopicOfSubject(subject))
 }
 
 func (c *call) boolParam(name string) bool { return strings.EqualFold(c.query.Get(name), "true") }

@@ -132,7 +132,7 @@ func (c *call) setConfig(ctx context.Context) (any, error) {
 
 func (c *call) clearConfig(ctx context.Context) (any, error) {
 	out, err := c.submitChange(ctx, registry.Change{Op: registry.ClearConfig})
-	return configOf(out.Settings), err
+	return configResponse(out.Settings), err
 }
 
 func (c *call) setMode(ctx context.Context) (any, error) {

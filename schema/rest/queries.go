@@ -43,7 +43,7 @@ func (c *call) describeVersion(s *registry.State, v registry.Version) (any, erro
 	return schemaResponse{v.Subject, v.Number, v.ID, schema, v.Deleted}, err
 }
 
-func (c *call) textOfVersion(s *registry.State, v registry.Version) (any, error) {
+func (c *call) schemaTextOfVersion(s *registry.State, v registry.Version) (any, error) {
 	schema, err := c.formatSchema(s, v.ID)
 	return rawResponse(schema.Text), err
 }
@@ -70,8 +70,8 @@ func (c *call) schemaOfID(s *registry.State, _ []registry.Version) (any, error) 
 	return c.formatSchema(s, c.id)
 }
 
-func (c *call) textOfID(s *registry.State, uses []registry.Version) (any, error) {
-	return c.textOfVersion(s, uses[0])
+func (c *call) schemaTextOfID(s *registry.State, uses []registry.Version) (any, error) {
+	return c.schemaTextOfVersion(s, uses[0])
 }
 
 func (c *call) subjectsOfID(_ *registry.State, uses []registry.Version) (any, error) {
@@ -168,7 +168,7 @@ func (c *call) checkCompatibility(ctx context.Context) (any, error) {
 	})(c, ctx)
 }
 
-func configOf(s registry.Settings) any {
+func configResponse(s registry.Settings) any {
 	return struct {
 		Level     registry.Level `json:"compatibilityLevel"`
 		Normalize *bool          `json:"normalize,omitempty"`
@@ -177,7 +177,7 @@ func configOf(s registry.Settings) any {
 
 func (c *call) config(s *registry.State) (any, error) {
 	settings, err := s.Config(c.subject, c.boolParam("defaultToGlobal"))
-	return configOf(settings), err
+	return configResponse(settings), err
 }
 
 func (c *call) mode(s *registry.State) (any, error) {

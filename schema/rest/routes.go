@@ -20,7 +20,7 @@ var routes = []struct {
 	{http.MethodGet, "/schemas/types", access.Describe, constantHandler([]format.Type{format.JSON, format.Protobuf, format.Avro})},
 	{http.MethodGet, "/schemas", access.Describe, stateHandler((*call).schemas)},
 	{http.MethodGet, "/schemas/ids/{id}", access.Describe, idHandler((*call).schemaOfID)},
-	{http.MethodGet, "/schemas/ids/{id}/schema", access.Describe, idHandler((*call).textOfID)},
+	{http.MethodGet, "/schemas/ids/{id}/schema", access.Describe, idHandler((*call).schemaTextOfID)},
 	{http.MethodGet, "/schemas/ids/{id}/subjects", access.Describe, idHandler((*call).subjectsOfID)},
 	{http.MethodGet, "/schemas/ids/{id}/versions", access.Describe, idHandler((*call).versionsOfID)},
 
@@ -31,7 +31,7 @@ var routes = []struct {
 	{http.MethodPost, "/subjects/{subject}/versions", access.Write, (*call).register},
 	{http.MethodGet, "/subjects/{subject}/versions/{version}", access.Describe, versionHandler((*call).describeVersion)},
 	{http.MethodDelete, "/subjects/{subject}/versions/{version}", access.Alter, (*call).deleteVersion},
-	{http.MethodGet, "/subjects/{subject}/versions/{version}/schema", access.Describe, versionHandler((*call).textOfVersion)},
+	{http.MethodGet, "/subjects/{subject}/versions/{version}/schema", access.Describe, versionHandler((*call).schemaTextOfVersion)},
 	{http.MethodGet, "/subjects/{subject}/versions/{version}/referencedby", access.Describe, versionHandler((*call).referrers)},
 
 	{http.MethodPost, "/compatibility/subjects/{subject}/versions", access.Describe, (*call).checkCompatibility},

@@ -75,8 +75,8 @@ func Version(ctx context.Context, registry *sr.Client, subject string, version i
 	return found, nil
 }
 
-// lacksQuotes reports whether text would match the schema if it were quoted as a JSON string.
-func (e *Encoder) lacksQuotes(text []byte) bool {
+// wouldEncodeIfQuoted reports whether text would match the schema if it were quoted as a JSON string.
+func (e *Encoder) wouldEncodeIfQuoted(text []byte) bool {
 	if text = bytes.TrimSpace(text); bytes.IndexAny(text, `{["`) == 0 {
 		return false
 	}
@@ -89,7 +89,7 @@ func (e *Encoder) lacksQuotes(text []byte) bool {
 func (e *Encoder) Encode(text []byte) ([]byte, error) {
 	payload, err := e.Schema.Encode(text, e.message)
 	if err != nil {
-		if e.lacksQuotes(text) {
+		if e.wouldEncodeIfQuoted(text) {
 			err = fmt.Errorf("%w; a string needs double quotes", err)
 		}
 		return nil, err

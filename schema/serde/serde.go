@@ -19,8 +19,8 @@ const (
 	headerBytes = 5
 	// Int64Bytes is the size of a plain 64-bit integer. Most start with a zero byte, and so look like Confluent's framing.
 	Int64Bytes = 8
-	// cacheBytes bounds the total text size of cached schemas. entryBytes is the overhead counted for each schema.
-	cacheBytes, entryBytes = 16 << 20, 4 << 10
+	// cacheBytes bounds the total text size of cached schemas. cacheEntryOverheadBytes is the overhead counted for each schema.
+	cacheBytes, cacheEntryOverheadBytes = 16 << 20, 4 << 10
 	// Failed schema lookups are cached briefly, because many plain numbers start with a zero byte and look like framed data.
 	failureTTL, maxFailures = 2 * time.Second, 10_000
 )
@@ -186,23 +186,23 @@ func (c *Codec) load(ctx context.Context, id int) (cachedSchema, error) {
 }
 
 func (c *Codec) parse(ctx context.Context, stored sr.Schema) (cachedSchema, error) {
-	r := resolver{registry: c.registry, seen: map[string]bool{}}
-	source, err := r.source(sr.WithParams(ctx, sr.ShowDeleted), stored)
+	r := referenceResolver{registry: c.registry, seen: map[string]bool{}}
+	source, err := r.fetchSourceWithImports(sr.WithParams(ctx, sr.ShowDeleted), stored)
 	if err != nil {
 		return cachedSchema{}, err
 	}
 	schema, err := format.Parse(source)
-	return cachedSchema{schema, entryBytes + r.bytes}, err
+	return cachedSchema{schema, cacheEntryOverheadBytes + r.bytes}, err
 }
 
-// resolver fetches a schema's references from the registry, each once, in the order in which package format reads them.
-type resolver struct {
+// referenceResolver fetches a schema's references from the registry, each once, in the order in which package format reads them.
+type referenceResolver struct {
 	registry *sr.Client
 	seen     map[string]bool
 	bytes    int
 }
 
-func (r *resolver) source(ctx context.Context, stored sr.Schema) (format.Source, error) {
+func (r *referenceResolver) fetchSourceWithImports(ctx context.Context, stored sr.Schema) (format.Source, error) {
 	source := format.Source{Type: format.Type(stored.Type.String()), Text: stored.Schema}
 	if stored.Schema == "" { // as from a gateway that answers for the registry
 		return source, unavailable(errors.New("its answer has no schema"))
@@ -220,7 +220,7 @@ func (r *resolver) source(ctx context.Context, stored sr.Schema) (format.Source,
 		if err != nil {
 			return source, unavailable(err)
 		}
-		imported, err := r.source(ctx, found.Schema)
+		imported, err := r.fetchSourceWithImports(ctx, found.Schema)
 		if err != nil {
 			return source, err
 		}

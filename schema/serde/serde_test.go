@@ -110,10 +110,10 @@ func TestFailuresAreRememberedBriefly(t *testing.T) {
 func TestCacheIsBounded(t *testing.T) {
 	c := New(nil)
 	for id := range 3 * maxFailures {
-		c.storeInCache(id, cachedSchema{bytes: entryBytes}, nil, 0)
+		c.storeInCache(id, cachedSchema{bytes: cacheEntryOverheadBytes}, nil, 0)
 		c.storeInCache(-id, cachedSchema{}, ErrNotFramed, 0)
 	}
-	require.Len(t, c.schemas, cacheBytes/entryBytes)
+	require.Len(t, c.schemas, cacheBytes/cacheEntryOverheadBytes)
 	require.LessOrEqual(t, len(c.failures), maxFailures)
 }
 

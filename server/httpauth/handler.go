@@ -137,7 +137,7 @@ func (d *Handler) serveAs(w http.ResponseWriter, r *http.Request, c relay.Client
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	defer context.AfterFunc(d.life, cancel)()
-	defer unblockWrites(ctx, w)()
+	defer abortWritesOnCancel(ctx, w)()
 	cluster := *d.cluster.Load()
 	c.Remote, v.Bootstrap = remoteAddr(r), cluster.Address(c.Listener)
 	v.OtherRegistry = d.registry
@@ -154,9 +154,9 @@ func (d *Handler) serveAs(w http.ResponseWriter, r *http.Request, c relay.Client
 	d.cfg.Pages.Routes.ServeHTTP(w, r.WithContext(visit.NewContext(ctx, v)))
 }
 
-// unblockWrites sets a write deadline when ctx ends, so a stalled response cannot block the
+// abortWritesOnCancel sets a write deadline when ctx ends, so a stalled response cannot block the
 // handler. The handler must call release before it returns.
-func unblockWrites(ctx context.Context, w http.ResponseWriter) (release func()) {
+func abortWritesOnCancel(ctx context.Context, w http.ResponseWriter) (release func()) {
 	set := make(chan struct{})
 	stop := context.AfterFunc(ctx, func() {
 		defer close(set)

@@ -49,7 +49,7 @@ func (d *Handler) authenticate(w http.ResponseWriter, r *http.Request) {
 	}
 	form := LoginForm{Status: http.StatusUnauthorized, Next: "/"}
 	if hasCertificate(r) {
-		c, err := d.certificateClient(r)
+		c, err := d.clientFromCertificate(r)
 		d.cfg.Audit.Login(audit.Caller{Principal: c.Principal, Remote: r.RemoteAddr, Listener: auditListener}, "SSL", err)
 		if err == nil {
 			d.serveAs(w, r, c, visit.Visit{Principal: c.Principal})
@@ -67,9 +67,9 @@ func (d *Handler) authenticate(w http.ResponseWriter, r *http.Request) {
 
 func hasCertificate(r *http.Request) bool { return r.TLS != nil && len(r.TLS.VerifiedChains) > 0 }
 
-// certificateClient authenticates the request's TLS certificate as a Kafka listener would. The admin listener's own trust
+// clientFromCertificate authenticates the request's TLS certificate as a Kafka listener would. The admin listener's own trust
 // store and principal mapping rules are not used, because they may be less strict.
-func (d *Handler) certificateClient(r *http.Request) (relay.Client, error) {
+func (d *Handler) clientFromCertificate(r *http.Request) (relay.Client, error) {
 	cause := errors.New("no client listener takes a certificate alone")
 	for _, listener := range d.policy.certificates {
 		principal, err := d.cfg.Keys.ForListener(listener).PrincipalOf(r.TLS.PeerCertificates)

@@ -142,7 +142,7 @@ func (g *Registry) authenticate(r *http.Request, caller *audit.Caller) *registry
 	scheme, jwt, _ := strings.Cut(header, " ")
 	bearer := strings.EqualFold(scheme, "Bearer") && len(d.policy.tokens) > 0
 	if !basic && !bearer && hasCertificate(r) {
-		c, err := d.certificateClient(r)
+		c, err := d.clientFromCertificate(r)
 		caller.Principal = c.Principal
 		if d.cfg.Audit.Login(*caller, "SSL", err); err != nil {
 			return registry.Errorf(registry.CodeUnauthorized, "Your certificate is no login: %v", err)

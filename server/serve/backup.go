@@ -14,7 +14,7 @@ func (n *Node) startBackup(context.Context) error {
 	n.backup = backup.NewWriter(backup.Config{
 		Broker: b, Store: n.store, Ownership: n.ownership, Image: n.meta.Image, Catalog: n.Catalog(),
 		Replicas: replicasAs(n, func(p *partition.Partition) backup.Replica { return p }),
-		Replica:  replicaAs(n, func(p *partition.Partition) backup.Replica { return p }), Due: n.dueReplicas(),
+		Replica:  replicaAs(n, func(p *partition.Partition) backup.Replica { return p }), Due: n.newReplicaWorkQueue(),
 		Gate: n.location, Guard: n.guard, Committed: n.groups.EachCommittedOffset, Queues: n.groups.AllQueues, NewQueues: n.groups.NewQueues(), OffsetsTopic: groupcoord.Topic,
 		Damage: n.remote.Damage, ExpediteUpload: n.archiver.ExpediteUpload, UploadError: n.archiver.LastError, ManifestCovers: n.sweeper.ManifestCovers, Logger: n.cfg.Logger, Now: n.cfg.Now,
 	})

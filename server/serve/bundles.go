@@ -10,9 +10,9 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// openBundles prepares the upload and download of bundles: objects that carry the records of topics with write.path=bucket. It
+// openBucketWriteStore prepares the upload and download of bundles: objects that carry the records of topics with write.path=bucket. It
 // sends no request.
-func (n *Node) openBundles(context.Context) error {
+func (n *Node) openBucketWriteStore(context.Context) error {
 	b := n.cfg.Broker
 	n.bundles = bundlestore.New(bundlestore.Config{
 		Store: objstore.WithSeparateLimits(n.store), Broker: cluster.BrokerID(b.NodeID), Settings: b.Bucket,

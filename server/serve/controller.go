@@ -18,7 +18,7 @@ func (n *Node) startController(ctx context.Context, began time.Time) error {
 	if err := n.meta.AllowJoins(ctx); err != nil {
 		return err
 	}
-	n.seedUsersLater()
+	n.createInitialSCRAMUsersAsync()
 	own := n.cfg.Broker.ControllerEndpoint()
 	n.announcement.Listeners = []string{own.Name + "://" + own.Address()}
 	n.announcement.Data, n.announcement.Tier, n.announcement.StartMS = n.cfg.Broker.MetadataLogDir, ready.TierOff, time.Since(began).Milliseconds()

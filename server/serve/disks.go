@@ -17,7 +17,7 @@ func (n *Node) watchedDirs() []string {
 
 // watchDisks routes the node's file operations through the watchdog that detects hung disks.
 func (n *Node) watchDisks() {
-	n.disks = disk.StartWatchdog(n.cfg.FS, disk.WatchdogConfig{Dirs: n.watchedDirs(), Limit: n.cfg.Broker.DiskHangTimeout, Probing: n.servesCluster, Changed: n.diskChanged})
+	n.disks = disk.StartWatchdog(n.cfg.FS, disk.WatchdogConfig{Dirs: n.watchedDirs(), Limit: n.cfg.Broker.DiskHangTimeout, Probing: n.isReadyAndClustered, Changed: n.diskChanged})
 	n.cfg.FS = n.disks
 	n.onClose("disk watchdog", func(context.Context) error {
 		n.disks.Close()
@@ -25,7 +25,7 @@ func (n *Node) watchDisks() {
 	})
 }
 
-func (n *Node) servesCluster() bool { return n.ready.Load() && n.meta.Image().Clustered() }
+func (n *Node) isReadyAndClustered() bool { return n.ready.Load() && n.meta.Image().Clustered() }
 
 // diskChanged reacts to a disk that hangs or recovers. It logs last, since logging may block on that disk.
 func (n *Node) diskChanged(dir string, hung bool) {
@@ -36,7 +36,7 @@ func (n *Node) diskChanged(dir string, hung bool) {
 		n.cfg.Logger.Info("the disk responds again", "dir", dir)
 		return
 	}
-	if n.servesCluster() {
+	if n.isReadyAndClustered() {
 		n.server.DisconnectAll()
 	}
 	n.cfg.Logger.Error("the disk hangs: a call has not returned for disk.hang.timeout.ms; other in-sync replicas take over where they can, and the rest waits",

@@ -22,27 +22,27 @@ func (n *Node) newForwarder() *forward.Forwarder {
 	})
 }
 
-// serveForwarded accepts produces that other brokers forward for the partitions led here.
-func (n *Node) serveForwarded() {
-	n.forwarder.Serve(func() forward.Session { return gatedSession{n.handler.NewSession(), &n.writeGate} })
+// serveForwardedProduces accepts produces that other brokers forward for the partitions led here.
+func (n *Node) serveForwardedProduces() {
+	n.forwarder.Serve(func() forward.Session { return writeGatedForwardSession{n.handler.NewSession(), &n.writeGate} })
 	n.onClose("writes of bucket topics", func(context.Context) error { return n.forwarder.Close() })
 }
 
-// flushBundle finishes the pending writes to write.path=bucket topics. It must run before the controlled shutdown, which
+// flushPendingBucketWrites finishes the pending writes to write.path=bucket topics. It must run before the controlled shutdown, which
 // removes this broker from every ISR.
-func (n *Node) flushBundle(ctx context.Context) {
+func (n *Node) flushPendingBucketWrites(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, bundleFlushTimeout)
 	defer cancel()
 	n.forwarder.Drain(ctx)
 }
 
-// gatedSession delays forwarded writes, like those of clients, while this broker hands over its leaderships.
-type gatedSession struct {
+// writeGatedForwardSession delays forwarded writes, like those of clients, while this broker hands over its leaderships.
+type writeGatedForwardSession struct {
 	forward.Session
 	writeGate *lifecycle.WriteGate
 }
 
-func (s gatedSession) Append(ctx context.Context, receiver cluster.BrokerID, w forward.Write) func() []forward.Result {
+func (s writeGatedForwardSession) Append(ctx context.Context, receiver cluster.BrokerID, w forward.Write) func() []forward.Result {
 	if s.writeGate.Enter(&wire.Request{Key: wire.KeyProduce}) {
 		defer s.writeGate.Leave()
 	}

@@ -59,8 +59,8 @@ func (n *Node) assignDirs(ctx context.Context, dirs map[cluster.TopicPartition]c
 	return err
 }
 
-// reportCordons sends a heartbeat, and waits until the metadata shows this broker's cordoned log directories.
-func (n *Node) reportCordons(ctx context.Context) {
+// reportCordonedLogDirs sends a heartbeat, and waits until the metadata shows this broker's cordoned log directories.
+func (n *Node) reportCordonedLogDirs(ctx context.Context) {
 	ctx, shown := context.WithCancel(ctx)
 	defer shown()
 	defer n.meta.Subscribe(func(img *image.Image, _ *image.Delta) {

@@ -28,7 +28,7 @@ func (n *Node) openDirectories(context.Context) (err error) {
 	n.meta, err = node.Open(node.Config{
 		FS: n.ballast, Dir: b.MetadataLogDir, Limits: n.cfg.RaftLimits, Broker: b, LogDirs: b.LogDirs, Logger: n.cfg.Logger.With("part", "metadata"),
 		Logs: logs, Bound: func() config.Broker { return n.cfg.Broker },
-		Mesh: n.mesh, Now: n.cfg.Now, Fatal: n.cfg.Failed, CheckJoin: n.checkJoinersStore, Disks: n.disks.Condition,
+		Mesh: n.mesh, Now: n.cfg.Now, Fatal: n.cfg.Failed, CheckJoin: n.checkJoiningNodeObjectStore, Disks: n.disks.Condition,
 		MoveSizes: func(ctx context.Context) request.Sizes { return n.status.MoveSizes(ctx) }, // the reporter is made later
 	})
 	if err != nil {
@@ -115,9 +115,9 @@ func withExitCode(err error) error {
 	return err
 }
 
-// withDivergedCode attaches an exit code to a run-time error about diverged metadata. It is the same code with which the next
+// withDivergedMetadataExitCode attaches an exit code to a run-time error about diverged metadata. It is the same code with which the next
 // start would fail.
-func withDivergedCode(err error) error {
+func withDivergedMetadataExitCode(err error) error {
 	if errors.Is(err, node.ErrDiverged) {
 		return withExitCode(err)
 	}

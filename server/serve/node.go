@@ -208,7 +208,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	n.authorizer = n.newAuthorizer()
 	n.traffic = traffic.New(cfg.Broker.Rack, n.Image)
 	n.watchDisks()
-	n.keepBallast(onDisk)
+	n.keepMetadataSpaceReserved(onDisk)
 	if !cfg.Broker.HasRole(config.RoleBroker) {
 		if err := n.startController(ctx, began); err != nil {
 			return nil, err
@@ -223,16 +223,16 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		n.listen,
 		n.openStoreBeforeJoin,
 		n.startMetadata,
-		n.inspectMetadata,
+		n.detectStaleMetadata,
 		n.watchConfig,
 		n.watchSCRAMUsers,
 		n.openCoordinatorViews,
 		n.openKeyIndex,
 		n.startTier,
-		n.openRepairs,
-		n.openBundles,
+		n.openObjectRepairer,
+		n.openBucketWriteStore,
 		n.startRestoreGuard,
-		n.startRouter,
+		n.startTransactionRouter,
 		n.startGroups,
 		n.startTransactions,
 		n.startReplication,
@@ -242,7 +242,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		n.serve,
 		n.register,
 		n.markACLsLoaded,
-		n.seedUsers,
+		n.createInitialSCRAMUsers,
 		n.startArchive,
 		n.startBundleDeletion,
 		n.startCompactor,
@@ -274,7 +274,7 @@ func (n *Node) listen(context.Context) error {
 	n.quotas = quota.New(quota.Config{Window: b.QuotaWindow, MutationWindow: b.MutationQuotaWindow, Registry: n.registry, LimitHit: n.metrics.LimitHit})
 	n.server = server.New(server.Config{
 		Handler: lazyHandler{n}, Logger: n.cfg.Logger, Metrics: n.metrics, Dirs: append([]string{b.Cache.Dir}, b.LogDirs...),
-		Bind: n.cfg.Network.Listen, Share: n.shareListener, Keys: n.keys, Quotas: n.quotas, SASL: n.sasl,
+		Bind: n.cfg.Network.Listen, Share: n.acceptPeersOnListener, Keys: n.keys, Quotas: n.quotas, SASL: n.sasl,
 		MaxSockets: n.descriptors.Total() / 2, Descriptors: n.descriptors, ProtectedListener: server.ProtectedListener(b), IdleMax: b.ConnectionsMaxIdle,
 		MaxRequestBytes: int(b.SocketRequestMaxBytes), SendBufferBytes: int(b.SocketSendBytes), ReceiveBufferBytes: int(b.SocketReceiveBytes),
 	})

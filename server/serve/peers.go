@@ -33,8 +33,8 @@ func (n *Node) openMesh(context.Context) (err error) {
 	return nil
 }
 
-// shareListener makes the controller and inter-broker listeners accept node-to-node connections too.
-func (n *Node) shareListener(name string, l net.Listener) net.Listener {
+// acceptPeersOnListener makes the controller and inter-broker listeners accept node-to-node connections too.
+func (n *Node) acceptPeersOnListener(name string, l net.Listener) net.Listener {
 	return n.nodeAuth.ShareListener(n.mesh, name, l)
 }
 

@@ -13,8 +13,8 @@ import (
 	"strandline/metadata/image"
 )
 
-// newQueues starts the component that manages the share partitions led by this broker.
-func (n *Node) newQueues() *queuecoord.Queues {
+// newSharePartitionManager starts the component that manages the share partitions led by this broker.
+func (n *Node) newSharePartitionManager() *queuecoord.Queues {
 	b := n.cfg.Broker
 	queues := queuecoord.New(queuecoord.Config{
 		Self: cluster.BrokerID(b.NodeID), Watch: n.meta, Groups: n.groups, GroupsTopic: groupcoord.Topic, Submit: tierCheckingSubmitter{n}.Submit,

@@ -9,8 +9,8 @@ import (
 	"strandline/tiering/recovery"
 )
 
-// inspectMetadata finds out whether the metadata is older than the logs.
-func (n *Node) inspectMetadata(context.Context) (err error) {
+// detectStaleMetadata finds out whether the metadata is older than the logs.
+func (n *Node) detectStaleMetadata(context.Context) (err error) {
 	var found uint64
 	if !n.meta.Image().Clustered() {
 		found = n.meta.IndexBeforeStart()

@@ -49,7 +49,7 @@ func (n *Node) register(ctx context.Context) error {
 		switch {
 		case !b.ControlledShutdown, n.lifecycle.Err() != nil:
 		case n.meta.Image().Clustered():
-			n.flushBundle(ctx)
+			n.flushPendingBucketWrites(ctx)
 			lifecycle.HandOver(ctx, n.handoverConfig(), &n.writeGate, n.lifecycle)
 		default:
 			err = n.lifecycle.Shutdown(ctx)

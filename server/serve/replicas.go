@@ -57,4 +57,4 @@ func replicaAs[R any](n *Node, as func(*partition.Partition) R) func(cluster.Top
 	}
 }
 
-func (n *Node) dueReplicas() *due.Queue { return n.replicas.Queue() }
+func (n *Node) newReplicaWorkQueue() *due.Queue { return n.replicas.Queue() }

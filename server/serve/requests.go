@@ -33,9 +33,9 @@ func (n *Node) serve(context.Context) error {
 		leads, submits.Hung, submits.Timeout = n.leadership, n.leadership.Hung, n.cfg.Broker.RequestTimeout
 	}
 	n.forwarder = n.newForwarder()
-	n.queues = n.newQueues()
+	n.queues = n.newSharePartitionManager()
 	n.handler = api.New(api.Config{
-		Cluster: servingCluster{topiccreate.New(submits), n}, Replicas: hostedReplicas{n.replicas}, LogDirs: logDirs{n.replicas}, ReportCordons: n.reportCordons, KeyStores: n.keyChanges, Groups: n.groups, GroupAdmin: n.groups,
+		Cluster: servingCluster{topiccreate.New(submits), n}, Replicas: hostedReplicas{n.replicas}, LogDirs: logDirs{n.replicas}, ReportCordons: n.reportCordonedLogDirs, KeyStores: n.keyChanges, Groups: n.groups, GroupAdmin: n.groups,
 		Refusals: api.NewRefusalCounts(n.registry), Errors: api.NewErrorCounts(n.registry), CatchUp: n.meta.CatchUp, Status: n.statusOrSchemaHandler(), RunAction: n.runAction,
 		AskLeader: n.forwardToLeader, Forwarder: n.forwarder, ShareGroups: n.groups, Queues: n.queues, Authorizer: n.authorizer, Audit: n.audit, LogLevel: n.cfg.LogLevel, Traffic: n.traffic,
 		Broker: n.cfg.Broker, BrokerEpoch: func() cluster.BrokerEpoch { return n.lifecycle.Epoch() }, Leadership: leads, Transactions: n.transactions, Verifier: n.router,
@@ -58,7 +58,7 @@ func (n *Node) serve(context.Context) error {
 		unsubscribe()
 		return n.handler.Close()
 	})
-	n.serveForwarded()
+	n.serveForwardedProduces()
 	n.watchQuotas()
 	n.metrics.DeclareLimit(metrics.LimitSeries)
 	n.registry.MustRegister(append(metrics.FetchSessions(n.handler), metrics.Lag(n.status, n.groups, n.metrics.LimitHit))...)

@@ -66,7 +66,7 @@ func Run(src configfile.Sources, p Process) error {
 		case errStopped:
 			return nil
 		default:
-			return withDivergedCode(cause) // err only reports that the start was interrupted
+			return withDivergedMetadataExitCode(cause) // err only reports that the start was interrupted
 		}
 	}
 	if err := ready.Announce(p.Stdout, p.Command, p.Version, broker, n.announcement); err != nil {
@@ -80,8 +80,8 @@ func Run(src configfile.Sources, p Process) error {
 		logger.Error("stopping because the node cannot go on", "err", cause)
 	}
 	if cause != errStopped {
-		closeFailed(logger, n)
-		return withDivergedCode(cause)
+		closeFailedNode(logger, n)
+		return withDivergedMetadataExitCode(cause)
 	}
 	stop, stopped := context.WithTimeout(context.Background(), shutdownTimeout)
 	defer stopped()
@@ -99,9 +99,9 @@ const (
 	failedCloseTimeout = 5 * time.Second
 )
 
-// closeFailed closes a failed node under a time limit. A part that waits for the
+// closeFailedNode closes a failed node under a time limit. A part that waits for the
 // failed one may never stop, and must not delay a restart.
-func closeFailed(logger *slog.Logger, n *Node) {
+func closeFailedNode(logger *slog.Logger, n *Node) {
 	stop, stopped := context.WithTimeout(context.Background(), failedHandoverTimeout)
 	defer stopped()
 	ended := make(chan struct{})

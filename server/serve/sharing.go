@@ -24,9 +24,9 @@ func (n *Node) openStoreBeforeJoin(ctx context.Context) error {
 	return n.openStore(ctx)
 }
 
-// checkJoinersStore compares a joining node's object store with the controller's. A controller
+// checkJoiningNodeObjectStore compares a joining node's object store with the controller's. A controller
 // without the broker role has no store, and leaves the check to the joining broker's start.
-func (n *Node) checkJoinersStore(ctx context.Context, joiner request.Node) error {
+func (n *Node) checkJoiningNodeObjectStore(ctx context.Context, joiner request.Node) error {
 	if n.location == nil || !slices.Contains(joiner.Roles, config.RoleBroker) {
 		return nil
 	}

@@ -14,9 +14,9 @@ const ballastName = "ballast"
 // ballastMaxBytes bounds the file that reserves disk space for metadata.
 const ballastMaxBytes = 16 << 20
 
-// keepBallast reserves space in metadata.log.dir with a ballast file once the node is ready,
+// keepMetadataSpaceReserved reserves space in metadata.log.dir with a ballast file once the node is ready,
 // and again after the space was used. An in-memory disk needs none.
-func (n *Node) keepBallast(onDisk bool) {
+func (n *Node) keepMetadataSpaceReserved(onDisk bool) {
 	n.ballast = disk.NewBallast(n.cfg.FS, disk.BallastConfig{
 		Name: path.Join(n.cfg.Broker.MetadataLogDir, ballastName), MaxBytes: ballastMaxBytes, Logger: n.cfg.Logger,
 		Of: "the metadata directory", Effect: "no topic is created until there is room again",

@@ -8,4 +8,4 @@ import "strandline/broker/partition"
 func stepHook() func(step string) { return nil }
 
 // withPlantedBug returns r unchanged: a release build injects no test bugs.
-func plant(r partition.RemoteLog) partition.RemoteLog { return r }
+func withPlantedBug(r partition.RemoteLog) partition.RemoteLog { return r }

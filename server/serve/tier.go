@@ -19,7 +19,7 @@ func (n *Node) startArchive(context.Context) error {
 	n.archiver = archive.New(archive.Config{
 		Store: n.store, Ownership: n.ownership, Submitter: n.meta, Catalog: n.Catalog(), Limit: &n.tierLimits.copy,
 		Replicas: replicasAs(n, func(p *partition.Partition) archive.Replica { return p }),
-		Replica:  replicaAs(n, func(p *partition.Partition) archive.Replica { return p }), Due: n.dueReplicas(),
+		Replica:  replicaAs(n, func(p *partition.Partition) archive.Replica { return p }), Due: n.newReplicaWorkQueue(),
 		Workers: int(b.TierCopiers), Interval: b.TierTaskEvery,
 		AllowsOverlap:  func() bool { return n.meta.Image().UploadsMayOverlap() },
 		ReadFailures:   n.remote.StateFailures,
@@ -32,7 +32,7 @@ func (n *Node) startArchive(context.Context) error {
 	n.onClose("archive", func(context.Context) error { return n.archiver.Close() })
 	n.sweeper = sweep.New(sweep.Config{
 		Store: n.store, Ownership: n.ownership, Submitter: n.meta, Catalog: n.Catalog(),
-		Replica: replicaAs(n, func(p *partition.Partition) sweep.Replica { return p }), Due: n.dueReplicas,
+		Replica: replicaAs(n, func(p *partition.Partition) sweep.Replica { return p }), Due: n.newReplicaWorkQueue,
 		Topic: n.topic, Subscribe: n.meta.Subscribe, ClusterID: n.meta.ClusterID(),
 		Responsible: n.location.SweepsDeletedTopics, Clustered: n.clustered, Confirm: n.location.ConfirmSweep,
 		Interval: b.TierTaskEvery, ManifestInterval: b.TierManifestEvery, DeleteDelay: b.TierDeleteDelay,

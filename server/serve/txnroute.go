@@ -10,21 +10,21 @@ import (
 	"strandline/internal/cluster"
 )
 
-// startRouter connects transaction coordinators and partition leaders. It runs before
+// startTransactionRouter connects transaction coordinators and partition leaders. It runs before
 // the coordinators that use it.
-func (n *Node) startRouter(context.Context) error {
+func (n *Node) startTransactionRouter(context.Context) error {
 	n.router = txnroute.New(txnroute.Config{
-		Self: cluster.BrokerID(n.cfg.Broker.NodeID), Watch: n.meta, Logs: markerLogs{n}, Mesh: n.mesh,
+		Self: cluster.BrokerID(n.cfg.Broker.NodeID), Watch: n.meta, Logs: txnMarkerAppender{n}, Mesh: n.mesh,
 		LimitHit: n.metrics.LimitHit, Logger: n.cfg.Logger,
 	})
 	n.onClose("calls of transactions", func(context.Context) error { return n.router.Close() })
 	return nil
 }
 
-// markerLogs implements txnroute.Logs.
-type markerLogs struct{ n *Node }
+// txnMarkerAppender implements txnroute.Logs.
+type txnMarkerAppender struct{ n *Node }
 
-func (l markerLogs) AppendMarker(tp cluster.TopicPartition, epoch cluster.LeaderEpoch, m txnroute.Marker) (txnroute.Ack, error) {
+func (l txnMarkerAppender) AppendMarker(tp cluster.TopicPartition, epoch cluster.LeaderEpoch, m txnroute.Marker) (txnroute.Ack, error) {
 	if l.n.registered.Load() == nil { // the replicas may not be open yet
 		return nil, partition.ErrNotLeader
 	}

@@ -8,21 +8,21 @@ import (
 	"strandline/broker/security/initialusers"
 )
 
-func (n *Node) seedUsers(ctx context.Context) error {
+func (n *Node) createInitialSCRAMUsers(ctx context.Context) error {
 	return initialusers.SubmitOnce(ctx, n.meta, initialusers.File{Name: n.cfg.Broker.InitialUsersFile(), Read: func(name string) (map[string]string, error) {
 		passwords, _, err := configfile.ReadClient(name)
 		return passwords, err
 	}}, n.cfg.Logger)
 }
 
-// seedUsersLater is seedUsers for a node without the broker role, which is ready before
+// createInitialSCRAMUsersAsync is createInitialSCRAMUsers for a node without the broker role, which is ready before
 // there is a controller.
-func (n *Node) seedUsersLater() {
+func (n *Node) createInitialSCRAMUsersAsync() {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		if err := n.seedUsers(ctx); err != nil && !errors.Is(ctx.Err(), context.Canceled) {
+		if err := n.createInitialSCRAMUsers(ctx); err != nil && !errors.Is(ctx.Err(), context.Canceled) {
 			n.cfg.Logger.Error("the initial users were not stored; the next start tries again", "err", err)
 		}
 	}()

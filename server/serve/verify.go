@@ -23,9 +23,9 @@ func (n *Node) newVerifier() *verify.Service {
 	return v
 }
 
-// openRepairs loads the list of damaged remote objects. It must run before the replicas open, or they would delete the local
+// openObjectRepairer loads the list of damaged remote objects. It must run before the replicas open, or they would delete the local
 // segments needed for the repairs.
-func (n *Node) openRepairs(context.Context) error {
+func (n *Node) openObjectRepairer(context.Context) error {
 	n.repairs = repair.Open(repair.Config{
 		Self: n.mesh.Self().Node, Store: n.store, Ownership: n.ownership, Remote: n.remote, Image: n.meta.Image, Catalog: n.Catalog(),
 		Submitter: n.meta, CatchUp: n.catchUpCatalog, Mesh: n.mesh, Files: n.storeFiles(),

@@ -33,7 +33,7 @@ func (r *Reporter) Cluster(ctx context.Context, q Query) (report.Cluster, error)
 		c.Controller = q.img.Controller()
 	}
 	c.MissingVoters = r.missingVoters(q.img, c.Nodes)
-	r.addMoves(ctx, q, &c)
+	r.addReassignmentStatus(ctx, q, &c)
 	offline := map[cluster.BrokerID]*offlineReplicaProbe{}
 	for _, node := range c.Nodes {
 		offline[node.ID] = &offlineReplicaProbe{}
@@ -139,7 +139,7 @@ type offlineReplicaProbe struct {
 // listOfflineReplicas adds a row to an offline partition for each replica on a registered broker.
 func (r *Reporter) listOfflineReplicas(img *image.Image, p *report.Partition, offline map[cluster.BrokerID]*offlineReplicaProbe) {
 	t, _ := img.Topic(p.Topic)
-	p.RemoteEndOffset = r.catalogRow(t, p.Partition).RemoteEndOffset
+	p.RemoteEndOffset = r.tierStatusFromCatalog(t, p.Partition).RemoteEndOffset
 	for _, id := range p.Replicas {
 		if b, ok := img.Broker(id); ok {
 			p.Copies = append(p.Copies, report.SurvivingReplica{Broker: id, BrokerEpoch: b.Epoch, LastEpoch: -1, EndOffset: -1})
@@ -164,7 +164,7 @@ func (r *Reporter) probeNode(ctx context.Context, q Query, node *report.Node, of
 	}
 	answer = redactProbeResult(q.filter, answer)
 	now, registered := r.Meta.Image().Broker(node.ID)
-	node.Admin, node.State = adminOnHost(node.Admin, node.Host), nodeStateAfterProbe(node.State, registered && !now.Fenced, answer, err)
+	node.Admin, node.State = adminURLWithAdvertisedHost(node.Admin, node.Host), nodeStateAfterProbe(node.State, registered && !now.Fenced, answer, err)
 	node.Answers, node.Full, node.BadObjects, node.Unopened = err == nil, answer.Full, answer.BadObjects, answer.Unopened
 	note := func(code finding.Code, text string) { node.Findings = append(node.Findings, findingsOf(code, text)...) }
 	if node.VoteLost = node.Voter && node.Answers && answer.Directory != node.Directory; node.VoteLost {
@@ -216,8 +216,8 @@ func nodeStateAfterProbe(listed string, unfenced bool, answer report.ProbeResult
 	return listed
 }
 
-// adminOnHost puts a node's advertised host into an admin URL that binds every address.
-func adminOnHost(admin, address string) string {
+// adminURLWithAdvertisedHost puts a node's advertised host into an admin URL that binds every address.
+func adminURLWithAdvertisedHost(admin, address string) string {
 	scheme, listener, _ := strings.Cut(admin, "://")
 	bound, port, err := net.SplitHostPort(listener)
 	host, _, _ := net.SplitHostPort(address)

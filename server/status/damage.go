@@ -9,9 +9,9 @@ import (
 	"strandline/internal/cluster"
 )
 
-// localDamage sums up this broker's bad objects by partition, in the order of their keys.
+// localDamagedObjects sums up this broker's bad objects by partition, in the order of their keys.
 // A zero topic id means all topics, and the objects that belong to none.
-func (r *Reporter) localDamage(topic cluster.TopicID) (all []report.DamagedObjects) {
+func (r *Reporter) localDamagedObjects(topic cluster.TopicID) (all []report.DamagedObjects) {
 	img, index := r.Meta.Image(), map[cluster.TopicPartition]int{}
 	for _, o := range r.Parts.Remote.BadObjects() {
 		tp, name := cluster.TopicPartition{Partition: -1}, ""
@@ -53,9 +53,9 @@ type partitionKey struct {
 	partition int32
 }
 
-// mergeDamage adds each partition's damaged objects to the report once. A replica's row already lists what its own broker
+// mergeDamagedObjects adds each partition's damaged objects to the report once. A replica's row already lists what its own broker
 // found. What other brokers found is added to the partition's row, or to the warnings if there is no such row.
-func mergeDamage(status *report.Tier, answers map[cluster.BrokerID]report.Tier, hides func(topic string) bool) {
+func mergeDamagedObjects(status *report.Tier, answers map[cluster.BrokerID]report.Tier, hides func(topic string) bool) {
 	status.Damage = nil
 	index, shown := map[partitionKey]int{}, map[partitionKey]bool{}
 	for _, id := range slices.Sorted(maps.Keys(answers)) {

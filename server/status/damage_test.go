@@ -17,7 +17,7 @@ func TestDamageShowsOnceWhicheverBrokerKnowsIt(t *testing.T) {
 		return []report.TierPartition{{Topic: "t", Partition: 0, LastError: "first"}, {Topic: "t", Partition: 1}}
 	}
 	status := report.Tier{Partitions: rows()}
-	mergeDamage(&status, map[cluster.BrokerID]report.Tier{
+	mergeDamagedObjects(&status, map[cluster.BrokerID]report.Tier{
 		1: {Partitions: rows(), Damage: []report.DamagedObjects{ofReplica, snapshot}},
 		2: {Damage: []report.DamagedObjects{ofReplica, ofOther, snapshot, {Topic: "secret", Objects: 1, Error: "hidden"}}},
 	}, func(topic string) bool { return topic != "t" })

@@ -17,9 +17,9 @@ import (
 // How long a status request waits for another node, and for a fenced one.
 const (
 	answerTimeout = 2 * time.Second
-	// replicasPerSecond extends answerTimeout, because an answer may have a row for each replica.
-	replicasPerSecond   = 5000
-	fencedAnswerTimeout = 500 * time.Millisecond
+	// replicasPerExtraTimeoutSecond extends answerTimeout, because an answer may have a row for each replica.
+	replicasPerExtraTimeoutSecond = 5000
+	fencedAnswerTimeout           = 500 * time.Millisecond
 )
 
 // brokerCall is an RPC that returns one broker's part of a status response. A zero topic id means all topics.
@@ -52,13 +52,13 @@ func (r *Reporter) RegisterPeerHandlers() {
 	trafficCall.register(r)
 	missingRightsCall.register(r)
 	clientsCall.register(r)
-	localStartsCall.register(r)
+	localLogStartOffsetsCall.register(r)
 	peer.Handle(r.Mesh, report.ProbeMethod, peer.InterBroker|peer.Controller, func(_ context.Context, _ peer.Identity, p report.ProbeRequest) (report.ProbeResult, error) {
 		return r.answerProbe(p), nil
 	})
 	peer.Handle(r.Mesh, logLevelMethod, peer.InterBroker|peer.Controller, r.serveLogLevel)
 	peer.Handle(r.Mesh, watermarksMethod, peer.InterBroker, r.serveWatermarks)
-	peer.Handle(r.Mesh, queuesMethod, peer.InterBroker, r.serveQueueStates)
+	peer.Handle(r.Mesh, queuesMethod, peer.InterBroker, r.serveSharePartitionStates)
 }
 
 func (s brokerCall[T]) register(r *Reporter) {
@@ -112,7 +112,7 @@ func askNode[T any](ctx context.Context, r *Reporter, img *image.Image, id clust
 	if to.Address == "" {
 		return reply, peer.ErrNoAddress
 	}
-	limit := answerTimeout + time.Duration(img.ReplicaCounts(id).Replicas/replicasPerSecond)*time.Second
+	limit := answerTimeout + time.Duration(img.ReplicaCounts(id).Replicas/replicasPerExtraTimeoutSecond)*time.Second
 	if b, ok := img.Broker(id); ok && b.Fenced {
 		limit = fencedAnswerTimeout
 	}

@@ -10,12 +10,12 @@ import (
 	"strandline/metadata/request"
 )
 
-// localStartsCall asks a broker for its local log start offsets. Tiering cannot be disabled while a replica runs a release
+// localLogStartOffsetsCall asks a broker for its local log start offsets. Tiering cannot be disabled while a replica runs a release
 // without this RPC, because such a leader would delete records once tiering is off.
-var localStartsCall = brokerCall[map[int32]cluster.Offset]{"tier.local_starts", (*Reporter).localStarts}
+var localLogStartOffsetsCall = brokerCall[map[int32]cluster.Offset]{"tier.local_starts", (*Reporter).localLogStartOffsets}
 
-// localStarts returns the local log start offsets of a topic's replicas on this broker.
-func (r *Reporter) localStarts(topic cluster.TopicID) map[int32]cluster.Offset {
+// localLogStartOffsets returns the local log start offsets of a topic's replicas on this broker.
+func (r *Reporter) localLogStartOffsets(topic cluster.TopicID) map[int32]cluster.Offset {
 	starts := map[int32]cluster.Offset{}
 	for p := range r.Replicas.All() {
 		if tp := p.TopicPartition(); tp.Topic == topic {
@@ -46,16 +46,16 @@ func (r *Reporter) WithLocalStarts(ctx context.Context, req request.Request) req
 			return slices.ContainsFunc(a.Ops, func(op request.ConfigOp) bool { return op.Key == key })
 		}
 		if changes("remote.log.delete.on.disable") || t.Tiered && changes(image.TierKey) ||
-			!t.Tiered && (a.Replace || changes(image.TierKey)) && r.hasObjects(t) {
-			asking.Go(func() { alter.Resources[i].LocalStarts = r.gatherLocalStarts(ctx, img, t) })
+			!t.Tiered && (a.Replace || changes(image.TierKey)) && r.hasRemoteSegments(t) {
+			asking.Go(func() { alter.Resources[i].LocalStarts = r.gatherLocalLogStartOffsets(ctx, img, t) })
 		}
 	}
 	asking.Wait()
 	return alter
 }
 
-// hasObjects reports whether any partition of a topic has live remote segments.
-func (r *Reporter) hasObjects(t *image.Topic) bool {
+// hasRemoteSegments reports whether any partition of a topic has live remote segments.
+func (r *Reporter) hasRemoteSegments(t *image.Topic) bool {
 	for i := range t.Partitions {
 		if sum, _ := r.Meta.Catalog().Summary(cluster.TopicPartition{Topic: t.ID, Partition: int32(i)}); sum.LiveCount > 0 {
 			return true
@@ -64,10 +64,10 @@ func (r *Reporter) hasObjects(t *image.Topic) bool {
 	return false
 }
 
-// gatherLocalStarts asks the brokers for the local log start offsets of t's replicas. It omits replicas that were not in sync
+// gatherLocalLogStartOffsets asks the brokers for the local log start offsets of t's replicas. It omits replicas that were not in sync
 // beforehand, because an empty log would seem to hold every record.
-func (r *Reporter) gatherLocalStarts(ctx context.Context, img *image.Image, t *image.Topic) map[request.Replica]cluster.Offset {
-	answers, _ := localStartsCall.gather(ctx, r, Query{img: img, topic: t})
+func (r *Reporter) gatherLocalLogStartOffsets(ctx context.Context, img *image.Image, t *image.Topic) map[request.Replica]cluster.Offset {
+	answers, _ := localLogStartOffsetsCall.gather(ctx, r, Query{img: img, topic: t})
 	starts := map[request.Replica]cluster.Offset{}
 	for i, p := range t.Partitions {
 		tp := cluster.TopicPartition{Topic: t.ID, Partition: int32(i)}

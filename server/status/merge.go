@@ -25,15 +25,15 @@ func (r *Reporter) Tier(ctx context.Context, q Query) (report.Tier, error) {
 	}
 	if own, ok := answers[r.Self]; ok && !q.img.Clustered() {
 		r.addCost(&own, q.img, answers)
-		q.addZones(&own, answers)
+		q.addCrossZoneTraffic(&own, answers)
 		own.Partitions = slices.DeleteFunc(own.Partitions, func(p report.TierPartition) bool { return q.hidesTopic(p.Topic) })
 		own.Backup = r.backupStatus(q, own.Partitions, answers)
-		mergeDamage(&own, answers, q.hidesTopic)
+		mergeDamagedObjects(&own, answers, q.hidesTopic)
 		return own, nil
 	}
-	status := mergeStores(answers)
+	status := mergeObjectStoreStatus(answers)
 	r.addCost(&status, q.img, answers)
-	q.addZones(&status, answers)
+	q.addCrossZoneTraffic(&status, answers)
 	status.Unanswered, status.Deleting = unanswered, r.deletedTopics()
 	type key struct {
 		topic     string
@@ -58,18 +58,18 @@ func (r *Reporter) Tier(ctx context.Context, q Query) (report.Tier, error) {
 				}
 			}
 			if len(copies) == 0 {
-				copies = append(copies, r.catalogRow(t, int32(i)))
+				copies = append(copies, r.tierStatusFromCatalog(t, int32(i)))
 			}
 			status.Partitions = append(status.Partitions, mergeTierRows(p, copies))
 		}
 	}
 	status.Backup = r.backupStatus(q, status.Partitions, answers)
-	mergeDamage(&status, answers, q.hidesTopic)
+	mergeDamagedObjects(&status, answers, q.hidesTopic)
 	return status, nil
 }
 
-// catalogRow describes a partition from the catalog of remote segments alone, without asking a replica.
-func (r *Reporter) catalogRow(t *image.Topic, index int32) report.TierPartition {
+// tierStatusFromCatalog describes a partition from the catalog of remote segments alone, without asking a replica.
+func (r *Reporter) tierStatusFromCatalog(t *image.Topic, index int32) report.TierPartition {
 	s, _ := r.Meta.Catalog().Summary(cluster.TopicPartition{Topic: t.ID, Partition: index})
 	return report.TierPartition{
 		Topic: t.Name, Partition: index, ReportedBy: cluster.NoBroker, LocalStartOffset: -1, LogEndOffset: -1,
@@ -93,8 +93,8 @@ func mergeTierRows(p *image.Partition, rows []report.TierPartition) report.TierP
 	return row
 }
 
-// mergeStores sums the brokers' cache figures. The store counts as healthy only if every broker says so.
-func mergeStores(answers map[cluster.BrokerID]report.Tier) report.Tier {
+// mergeObjectStoreStatus sums the brokers' cache figures. The store counts as healthy only if every broker says so.
+func mergeObjectStoreStatus(answers map[cluster.BrokerID]report.Tier) report.Tier {
 	all := report.Tier{Partitions: []report.TierPartition{}}
 	var failures brokerErrors
 	for i, id := range slices.Sorted(maps.Keys(answers)) {
@@ -192,7 +192,7 @@ func (r *Reporter) Topic(ctx context.Context, q Query) (report.Topic, error) {
 }
 
 func (r *Reporter) mergePartition(q Query, index int32, answers map[cluster.BrokerID]map[int32]report.PartitionState) report.PartitionState {
-	p, remote := q.topic.Partitions[index], r.catalogRow(q.topic, index)
+	p, remote := q.topic.Partitions[index], r.tierStatusFromCatalog(q.topic, index)
 	row := report.PartitionState{
 		Partition: index, LogStartOffset: remote.LogStartOffset, RemoteEndOffset: remote.RemoteEndOffset, RemoteBytes: remote.RemoteBytes,
 		LocalStartOffset: -1, HighWatermark: -1, LogEndOffset: -1,
@@ -229,7 +229,7 @@ func (r *Reporter) Sizes(ctx context.Context, q Query) (report.TopicSizes, error
 			continue
 		}
 		for i := range t.Partitions {
-			sizes.Remote[t.ID.String()] += r.catalogRow(t, int32(i)).RemoteBytes
+			sizes.Remote[t.ID.String()] += r.tierStatusFromCatalog(t, int32(i)).RemoteBytes
 		}
 	}
 	return sizes, nil

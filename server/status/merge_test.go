@@ -34,12 +34,12 @@ func TestATierRowHasTheErrorsOfAllReplicas(t *testing.T) {
 func TestTheStoreIsInOrderOnlyForAllBrokers(t *testing.T) {
 	cache := report.Cache{Bytes: 1, LimitBytes: 10}
 	good := report.Tier{Store: report.Store{OK: true, Warnings: []string{"w"}}, Cache: cache}
-	all := mergeStores(map[cluster.BrokerID]report.Tier{1: good, 2: good})
+	all := mergeObjectStoreStatus(map[cluster.BrokerID]report.Tier{1: good, 2: good})
 	require.Equal(t, good.Store, all.Store)
 	require.Equal(t, report.Cache{Bytes: 2, LimitBytes: 20}, all.Cache)
-	all = mergeStores(map[cluster.BrokerID]report.Tier{1: good, 2: {}})
+	all = mergeObjectStoreStatus(map[cluster.BrokerID]report.Tier{1: good, 2: {}})
 	require.False(t, all.Store.OK)
 	require.Equal(t, "broker 2: the store has not answered yet", all.Store.LastError)
 	down := report.Tier{Store: report.Store{LastError: "no route"}}
-	require.Equal(t, "brokers 1,3: no route", mergeStores(map[cluster.BrokerID]report.Tier{1: down, 2: good, 3: down}).Store.LastError)
+	require.Equal(t, "brokers 1,3: no route", mergeObjectStoreStatus(map[cluster.BrokerID]report.Tier{1: down, 2: good, 3: down}).Store.LastError)
 }

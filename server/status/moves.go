@@ -35,8 +35,8 @@ var replicaSizesCall = brokerCall[replicaSizes]{"status.replica-sizes", func(r *
 	return sizes
 }}
 
-// copySizes returns what a new replica of each partition has to copy from its leader.
-func copySizes(img *image.Image, answers map[cluster.BrokerID]replicaSizes) request.Sizes {
+// bytesToCopyByPartition returns what a new replica of each partition has to copy from its leader.
+func bytesToCopyByPartition(img *image.Image, answers map[cluster.BrokerID]replicaSizes) request.Sizes {
 	sizes := request.Sizes{}
 	for t := range img.Topics() {
 		topic := t.ID.String()
@@ -49,10 +49,10 @@ func copySizes(img *image.Image, answers map[cluster.BrokerID]replicaSizes) requ
 	return sizes
 }
 
-// askSizes returns the bytes that a new replica of each partition must copy, and the potential leaders that did not answer.
-func (r *Reporter) askSizes(ctx context.Context, img *image.Image) (request.Sizes, []report.UnansweredBroker) {
+// fetchReplicaCopySizes returns the bytes that a new replica of each partition must copy, and the potential leaders that did not answer.
+func (r *Reporter) fetchReplicaCopySizes(ctx context.Context, img *image.Image) (request.Sizes, []report.UnansweredBroker) {
 	answers, unanswered := replicaSizesCall.gather(ctx, r, Query{img: img})
-	return copySizes(img, answers), slices.DeleteFunc(unanswered, func(u report.UnansweredBroker) bool {
+	return bytesToCopyByPartition(img, answers), slices.DeleteFunc(unanswered, func(u report.UnansweredBroker) bool {
 		b, _ := img.Broker(u.Broker)
 		return b.Fenced
 	})
@@ -61,7 +61,7 @@ func (r *Reporter) askSizes(ctx context.Context, img *image.Image) (request.Size
 // MoveSizes asks the brokers how many bytes a reassignment of each partition would copy. It returns nil if a leader does not
 // answer, because its partitions would count as empty.
 func (r *Reporter) MoveSizes(ctx context.Context) request.Sizes {
-	sizes, unanswered := r.askSizes(ctx, r.Meta.Image())
+	sizes, unanswered := r.fetchReplicaCopySizes(ctx, r.Meta.Image())
 	if len(unanswered) > 0 {
 		return nil
 	}
@@ -79,7 +79,7 @@ func (r *Reporter) rebalancePlan(ctx context.Context, q Query) (report.Rebalance
 	if q.Stale {
 		return report.RebalancePlan{}, errNoController
 	}
-	sizes, unanswered := r.askSizes(ctx, q.img)
+	sizes, unanswered := r.fetchReplicaCopySizes(ctx, q.img)
 	planned := moves.Rebalance(q.img, sizes, r.localReplicaLimit())
 	plan := report.RebalancePlan{Moves: []report.Move{}, Stuck: len(planned.Stuck), Unanswered: unanswered}
 	var before, change replicaCounts
@@ -138,8 +138,8 @@ func (q Query) visibleName(topic string) string {
 	return topic
 }
 
-// askMoves asks the controller for the state of reassignments, and adds the causes of delay that only brokers know.
-func (r *Reporter) askMoves(ctx context.Context, q Query) (request.MovesStatus, error) {
+// fetchReassignmentStatus asks the controller for the state of reassignments, and adds the causes of delay that only brokers know.
+func (r *Reporter) fetchReassignmentStatus(ctx context.Context, q Query) (request.MovesStatus, error) {
 	if q.Stale {
 		return request.MovesStatus{}, errNoController
 	}
@@ -150,7 +150,7 @@ func (r *Reporter) askMoves(ctx context.Context, q Query) (request.MovesStatus, 
 		return request.MovesStatus{}, fmt.Errorf("%w: asking the controller: %w", ErrNotReady, err)
 	}
 	s := result.(request.MovesStatus)
-	s.Waits = slices.Concat(s.Waits, r.storeWait(ctx, q.img, s.Moving))
+	s.Waits = slices.Concat(s.Waits, r.movesBlockedByObjectStore(ctx, q.img, s.Moving))
 	return s, nil
 }
 
@@ -170,7 +170,7 @@ func describeMoves(q Query, s request.MovesStatus) report.MoveProgress {
 		m.Running = append(m.Running, row)
 	}
 	for _, w := range s.Waits {
-		if w.Cause != waitStore {
+		if w.Cause != waitingForObjectStore {
 			w.Message = q.filter.RedactText(finding.Code(w.Cause), w.Message)
 		}
 		m.Waiting = joinMessages(strings.TrimSuffix(m.Waiting, "."), w.Message)
@@ -180,13 +180,13 @@ func describeMoves(q Query, s request.MovesStatus) report.MoveProgress {
 
 // moveProgress reports the replica moves with their sizes in bytes, at report.MovesPath.
 func (r *Reporter) moveProgress(ctx context.Context, q Query) (report.MoveProgress, error) {
-	s, err := r.askMoves(ctx, q)
+	s, err := r.fetchReassignmentStatus(ctx, q)
 	m := describeMoves(q, s)
 	if err != nil || m.Left == 0 {
 		return m, err
 	}
 	answers, _ := replicaSizesCall.gather(ctx, r, Query{img: q.img})
-	sizes := copySizes(q.img, answers)
+	sizes := bytesToCopyByPartition(q.img, answers)
 	for _, tp := range s.Pending {
 		m.BytesLeft += sizes[tp]
 	}
@@ -201,9 +201,9 @@ func (r *Reporter) moveProgress(ctx context.Context, q Query) (report.MoveProgre
 	return m, nil
 }
 
-// addMoves adds drained and cordoned nodes, replica limits and running reassignments to the cluster status. If no controller
+// addReassignmentStatus adds drained and cordoned nodes, replica limits and running reassignments to the cluster status. If no controller
 // answers, it uses only this node's copy of the metadata.
-func (r *Reporter) addMoves(ctx context.Context, q Query, c *report.Cluster) {
+func (r *Reporter) addReassignmentStatus(ctx context.Context, q Query, c *report.Cluster) {
 	movement, room := q.img.Movement(), moves.Capacity(q.img, r.localReplicaLimit())
 	known := request.MovesStatus{Rebalancing: movement.Rebalancing, Rate: cmp.Or(movement.Rate, request.DefaultMoveRate), Moving: movement.Moving}
 	for i := range c.Nodes {
@@ -222,7 +222,7 @@ func (r *Reporter) addMoves(ctx context.Context, q Query, c *report.Cluster) {
 	if c.Moves = nilIfIdle(describeMoves(q, known)); c.Moves == nil {
 		return
 	}
-	if s, err := r.askMoves(ctx, q); err == nil {
+	if s, err := r.fetchReassignmentStatus(ctx, q); err == nil {
 		c.Moves = nilIfIdle(describeMoves(q, s))
 	}
 }

@@ -14,16 +14,16 @@ import (
 	"strandline/metadata/request"
 )
 
-// storeWait reports the brokers that cannot start a new replica because the object store is unavailable to them. The
+// movesBlockedByObjectStore reports the brokers that cannot start a new replica because the object store is unavailable to them. The
 // controller does not know of such outages, so the target brokers are asked directly.
-func (r *Reporter) storeWait(ctx context.Context, img *image.Image, moving []request.Move) []request.Wait {
+func (r *Reporter) movesBlockedByObjectStore(ctx context.Context, img *image.Image, moving []request.Move) []request.Wait {
 	probes, remoteEnds := map[cluster.BrokerID][]cluster.TopicPartition{}, map[cluster.TopicPartition]cluster.Offset{}
 	for _, move := range moving {
 		t, p, ok := img.Partition(move.Partition)
 		if !ok {
 			continue
 		}
-		remoteEnds[move.Partition] = r.catalogRow(t, move.Partition.Partition).RemoteEndOffset
+		remoteEnds[move.Partition] = r.tierStatusFromCatalog(t, move.Partition.Partition).RemoteEndOffset
 		for _, id := range p.Adding {
 			if remoteEnds[move.Partition] > 0 && !slices.Contains(p.ISR, id) {
 				probes[id] = append(probes[id], move.Partition)
@@ -52,10 +52,10 @@ func (r *Reporter) storeWait(ctx context.Context, img *image.Image, moving []req
 	if len(cutOff) == 0 {
 		return nil
 	}
-	return []request.Wait{{Cause: waitStore, Broker: cluster.NoBroker, Message: fmt.Sprintf(
+	return []request.Wait{{Cause: waitingForObjectStore, Broker: cluster.NoBroker, Message: fmt.Sprintf(
 		"Broker %s cannot use the object store, which a new replica of a tiered topic needs. "+
 			"The moves go on once the store answers; `strandline tier status` shows its error.", strings.Join(cutOff, ","))}}
 }
 
-// waitStore marks a move that waits for the object store. Its message names no topic.
-const waitStore request.WaitCause = "store"
+// waitingForObjectStore marks a move that waits for the object store. Its message names no topic.
+const waitingForObjectStore request.WaitCause = "store"

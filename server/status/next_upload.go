@@ -11,7 +11,7 @@ import (
 // predictUpload describes the next upload. failing says that uploads fail now, and
 // throttled that they wait for the rate limit.
 func predictUpload(o replicas.ReplicaReport, failing, throttled bool, now time.Time) report.Upload {
-	next := report.Upload{NextUpload: nextSealText(o, now), SealsInBytes: o.SealBytes}
+	next := report.Upload{NextUpload: describeNextSegmentRoll(o, now), SealsInBytes: o.SealBytes}
 	if !o.SealsBy.IsZero() {
 		next.SealsInSeconds = new(max(0, o.SealsBy.Sub(now).Seconds()))
 	}
@@ -35,8 +35,8 @@ func predictUpload(o replicas.ReplicaReport, failing, throttled bool, now time.T
 	return next
 }
 
-// nextSealText says when the active segment is sealed.
-func nextSealText(o replicas.ReplicaReport, now time.Time) string {
+// describeNextSegmentRoll says when the active segment is sealed.
+func describeNextSegmentRoll(o replicas.ReplicaReport, now time.Time) string {
 	if n := len(o.Status.Segments); n == 0 || o.Status.Segments[n-1].Bytes == 0 {
 		return "after new records arrive"
 	}

@@ -20,23 +20,23 @@ import (
 )
 
 const (
-	// queuesMethod is the RPC that takes queueRequests and returns a leaderQueueState for each.
+	// queuesMethod is the RPC that takes queueRequests and returns a sharePartitionLeaderState for each.
 	queuesMethod = "status.queues"
 	// The timeout and the concurrency with which a leader reads record timestamps.
-	timestampsTimeout = 700 * time.Millisecond
-	timestampsAtOnce  = 16
-	// timestampsMax is how many timestamps a leader remembers.
-	timestampsMax = 1 << 14
+	timestampsTimeout        = 700 * time.Millisecond
+	concurrentTimestampReads = 16
+	// cachedTimestampsMax is how many timestamps a leader remembers.
+	cachedTimestampsMax = 1 << 14
 )
 
-// queueRequest names a share partition, with the start offset that its coordinator has.
-type queueRequest struct {
+// sharePartitionStateRequest names a share partition, with the start offset that its coordinator has.
+type sharePartitionStateRequest struct {
 	Key   group.QueueKey `json:"key"`
 	Start cluster.Offset `json:"start"`
 }
 
-// leaderQueueState is what a partition's leader knows of a share partition.
-type leaderQueueState struct {
+// sharePartitionLeaderState is what a partition's leader knows of a share partition.
+type sharePartitionLeaderState struct {
 	Leading  bool               `json:"leading"`
 	LogStart cluster.Offset     `json:"logStart"`
 	End      cluster.Offset     `json:"end"`
@@ -48,22 +48,22 @@ type leaderQueueState struct {
 // Each entry must have a start offset and a topic that exists in img. If no leader has loaded a share partition, only its
 // persisted state is reported.
 func (r *Reporter) QueueStates(ctx context.Context, img *image.Image, stored []group.StoredQueue) []report.Queue {
-	led, byLeader := make([]leaderQueueState, len(stored)), map[cluster.BrokerID][]int{}
+	led, byLeader := make([]sharePartitionLeaderState, len(stored)), map[cluster.BrokerID][]int{}
 	for i, s := range stored {
 		if _, p, ok := img.Partition(cluster.TopicPartition{Topic: s.Topic, Partition: s.Partition}); ok && p.Leader != cluster.NoBroker {
 			byLeader[p.Leader] = append(byLeader[p.Leader], i)
 		}
 	}
 	peer.AskAll(maps.All(byLeader), func(leader cluster.BrokerID, indexes []int) {
-		var asked []queueRequest
+		var asked []sharePartitionStateRequest
 		for _, i := range indexes {
-			asked = append(asked, queueRequest{stored[i].QueueKey, stored[i].Start})
+			asked = append(asked, sharePartitionStateRequest{stored[i].QueueKey, stored[i].Start})
 		}
-		var answers []leaderQueueState // stays empty if the leader does not answer; the lag is then unknown
+		var answers []sharePartitionLeaderState // stays empty if the leader does not answer; the lag is then unknown
 		if leader == r.Self {
-			answers, _ = r.serveQueueStates(ctx, peer.Identity{}, asked)
+			answers, _ = r.serveSharePartitionStates(ctx, peer.Identity{}, asked)
 		} else {
-			answers, _ = askNode[[]leaderQueueState](ctx, r, img, leader, queuesMethod, asked)
+			answers, _ = askNode[[]sharePartitionLeaderState](ctx, r, img, leader, queuesMethod, asked)
 		}
 		for n, i := range indexes[:min(len(indexes), len(answers))] {
 			led[i] = answers[n]
@@ -72,12 +72,12 @@ func (r *Reporter) QueueStates(ctx context.Context, img *image.Image, stored []g
 	states := make([]report.Queue, len(stored))
 	for i, s := range stored {
 		t, _ := img.TopicByID(s.Topic)
-		states[i] = queueState(t.Name, s, led[i])
+		states[i] = sharePartitionReport(t.Name, s, led[i])
 	}
 	return states
 }
 
-func queueState(topic string, stored group.StoredQueue, led leaderQueueState) report.Queue {
+func sharePartitionReport(topic string, stored group.StoredQueue, led sharePartitionLeaderState) report.Queue {
 	s := led.Loaded
 	if s == nil {
 		s = &queuecoord.Status{Summary: queue.NewTrimmed(stored.Queue, led.LogStart).Summary()}
@@ -95,8 +95,8 @@ func queueState(topic string, stored group.StoredQueue, led leaderQueueState) re
 	return q
 }
 
-// serveQueueStates tells another node the state of the share partitions that this broker leads.
-func (r *Reporter) serveQueueStates(ctx context.Context, _ peer.Identity, asked []queueRequest) ([]leaderQueueState, error) {
+// serveSharePartitionStates tells another node the state of the share partitions that this broker leads.
+func (r *Reporter) serveSharePartitionStates(ctx context.Context, _ peer.Identity, asked []sharePartitionStateRequest) ([]sharePartitionLeaderState, error) {
 	if !r.Serving() || r.Replicas == nil {
 		return nil, errNotServing
 	}
@@ -107,8 +107,8 @@ func (r *Reporter) serveQueueStates(ctx context.Context, _ peer.Identity, asked 
 	ctx, cancel := context.WithTimeout(ctx, timestampsTimeout)
 	defer cancel()
 	var reading errgroup.Group
-	reading.SetLimit(timestampsAtOnce)
-	answers := make([]leaderQueueState, len(asked))
+	reading.SetLimit(concurrentTimestampReads)
+	answers := make([]sharePartitionLeaderState, len(asked))
 	for i, q := range asked {
 		tp := cluster.TopicPartition{Topic: q.Key.Topic, Partition: q.Key.Partition}
 		p, err := r.Replicas.Get(tp)
@@ -116,7 +116,7 @@ func (r *Reporter) serveQueueStates(ctx context.Context, _ peer.Identity, asked 
 			continue
 		}
 		a := &answers[i]
-		if *a = (leaderQueueState{Leading: true, LogStart: p.LogStartOffset(), End: p.HighWatermark(), Loaded: loaded[q.Key]}); a.Loaded != nil {
+		if *a = (sharePartitionLeaderState{Leading: true, LogStart: p.LogStartOffset(), End: p.HighWatermark(), Loaded: loaded[q.Key]}); a.Loaded != nil {
 			q.Start = a.Loaded.Start
 		}
 		if oldest := (recordPosition{tp, max(q.Start, p.LogStartOffset())}); oldest.offset >= a.End {
@@ -153,7 +153,7 @@ func (r *Reporter) ageMs(ctx context.Context, at recordPosition) *int64 {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.of == nil || len(t.of) >= timestampsMax {
+	if t.of == nil || len(t.of) >= cachedTimestampsMax {
 		t.of = map[recordPosition]time.Time{}
 	}
 	t.of[at] = written

@@ -30,14 +30,14 @@ var endpointRights = map[string]access.Operation{
 	report.MissingRightsPath: access.Describe,
 	report.ClientsPath:       access.DescribeConfigs, // as DescribeClientQuotas
 	verify.Path:              access.Describe,
-	report.WhoamiPath:        everyCaller,
-	report.QueuesPath:        everyCaller, // the handler checks Describe on each group
+	report.WhoamiPath:        noPermissionRequired,
+	report.QueuesPath:        noPermissionRequired, // the handler checks Describe on each group
 
 	report.MovesPath:         access.Describe, // as ListPartitionReassignments
 	report.RebalancePlanPath: access.Describe,
 }
 
-const everyCaller = access.AnyOperation
+const noPermissionRequired = access.AnyOperation
 
 // kafkaOnlyEndpoints are the status paths whose responses depend on the caller's rights.
 var kafkaOnlyEndpoints = map[string]responseBuilder{
@@ -60,7 +60,7 @@ func authorizeEndpoint(caller authorizer.Rights, u *url.URL) error {
 	case caller.Authorizer == nil:
 	case op == 0:
 		return fmt.Errorf("%w: the page declares no right", errDenied)
-	case op != everyCaller && !caller.May(op, access.Cluster, access.ClusterName):
+	case op != noPermissionRequired && !caller.May(op, access.Cluster, access.ClusterName):
 		return fmt.Errorf("%w: %s needs %s on the cluster", errDenied, caller.Principal, op)
 	case topic != "" && !caller.May(access.Describe, access.Topic, topic):
 		return fmt.Errorf("%w: %s needs Describe on the topic", errDenied, caller.Principal)

@@ -49,7 +49,7 @@ func (r *Reporter) localTier(topic cluster.TopicID) report.Tier {
 	}
 	now := r.Now()
 	bad := map[partitionKey]string{}
-	status.Damage = r.localDamage(topic)
+	status.Damage = r.localDamagedObjects(topic)
 	for _, d := range status.Damage {
 		bad[partitionKey{d.Topic, d.Partition}] = damageText(d)
 	}

@@ -92,7 +92,7 @@ func (r *Reporter) describePartition(t *image.Topic, index int32) report.Partiti
 	summary, _ := r.Meta.Catalog().Summary(tp)
 	p.LogStartOffset, p.LocalStartOffset, p.RemoteEndOffset = s.LogStartOffset, s.LocalLogStartOffset, s.RemoteEndOffset
 	p.HighWatermark, p.LogEndOffset, p.LocalBytes, p.RemoteBytes = s.HighWatermark, s.LogEndOffset, s.LocalBytes, summary.LiveBytes
-	p.Seals, p.NextRetention = nextSealText(o, r.Now()), nextRetentionText(o)
+	p.Seals, p.NextRetention = describeNextSegmentRoll(o, r.Now()), nextRetentionText(o)
 	if n := len(s.Segments); n > 0 {
 		p.ActiveOffset = new(s.Segments[n-1].Base)
 	}

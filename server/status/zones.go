@@ -18,9 +18,9 @@ func (r *Reporter) zoneUsage() *report.ZoneUsage {
 	}
 }
 
-// addZones sums the brokers' traffic between zones. It takes the first broker's prices and
+// addCrossZoneTraffic sums the brokers' traffic between zones. It takes the first broker's prices and
 // settings, so that every node gives the same answer.
-func (q Query) addZones(status *report.Tier, answers map[cluster.BrokerID]report.Tier) {
+func (q Query) addCrossZoneTraffic(status *report.Tier, answers map[cluster.BrokerID]report.Tier) {
 	var zones report.Zones
 	var first *report.ZoneUsage
 	var firstID cluster.BrokerID

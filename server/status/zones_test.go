@@ -40,7 +40,7 @@ func TestTrafficBetweenZonesShowsOnlyWhatTheCallerMaySee(t *testing.T) {
 	pageFor := func(principal string) report.Tier {
 		q, response := Query{img: img, caller: authorizer.Rights{Authorizer: a}}, report.Tier{ZoneUsage: usage}
 		q.caller.Principal = principal
-		q.addZones(&response, map[cluster.BrokerID]report.Tier{1: response})
+		q.addCrossZoneTraffic(&response, map[cluster.BrokerID]report.Tier{1: response})
 		return response
 	}
 

@@ -18,7 +18,7 @@ import (
 
 // avroShape returns the shape of an Avro schema.
 func avroShape(schema *avro.Schema) *Shape {
-	names := &avroNames{map[string]*node{}, shapeBudget()}
+	names := &avroTypeBuilder{map[string]*node{}, shapeBudget()}
 	root := names.node(schema.Root(), "")
 	shape := &Shape{root: root, decode: func(d *decoding, payload []byte) (value, error) {
 		var decoded any
@@ -42,8 +42,8 @@ var avroLogicalKinds = map[string]kind{
 	"local-timestamp-millis": kindTimestamp, "local-timestamp-micros": kindTimestamp, "local-timestamp-nanos": kindTimestamp,
 }
 
-// avroNames holds the named types by their full names.
-type avroNames struct {
+// avroTypeBuilder holds the named types by their full names.
+type avroTypeBuilder struct {
 	nodes  map[string]*node
 	budget format.Budget
 }
@@ -55,9 +55,9 @@ func fullName(namespace, name string) string {
 	return namespace + "." + name
 }
 
-func (names *avroNames) node(s *avro.SchemaNode, namespace string) *node {
+func (names *avroTypeBuilder) node(s *avro.SchemaNode, namespace string) *node {
 	if names.budget.Spend(1, len(namespace)) != nil {
-		return leaf(kindString)
+		return scalarTypeNode(kindString)
 	}
 	k, defined := avroKinds[s.Type]
 	if !defined {
@@ -67,7 +67,7 @@ func (names *avroNames) node(s *avro.SchemaNode, namespace string) *node {
 		if t := names.nodes[s.Type]; t != nil {
 			return t
 		}
-		return leaf(kindString) // values of this type then fail to convert
+		return scalarTypeNode(kindString) // values of this type then fail to convert
 	}
 	t := &node{kind: k, name: s.Type, avro: unnamed, precision: s.Precision, scale: s.Scale}
 	if logical, known := avroLogicalKinds[s.LogicalType]; known && s.OkLogicalType() {
@@ -92,7 +92,7 @@ func (names *avroNames) node(s *avro.SchemaNode, namespace string) *node {
 	case kindList:
 		t.fields = []field{{node: names.node(s.Items, namespace)}}
 	case kindMap:
-		t.fields = []field{{node: leaf(kindString)}, {node: names.node(s.Values, namespace)}}
+		t.fields = []field{{node: scalarTypeNode(kindString)}, {node: names.node(s.Values, namespace)}}
 	case kindUnion:
 		t.index = map[string]int{}
 		for i := range s.Branches {
@@ -118,19 +118,19 @@ func (d *decoding) avroValue(t *node, decoded any) (value, error) {
 	case map[string]any:
 		return d.avroMap(t, x)
 	case []any:
-		v, err := d.newNested(len(x))
+		v, err := d.newNestedValue(len(x))
 		for i := 0; err == nil && i < len(x); i++ {
 			v.children[i], err = d.avroValue(t.fields[0].node, x[i])
 		}
 		return v, err
 	}
-	return d.orNull(scalarValue(t, decoded))
+	return d.nullIfOutOfRange(scalarValue(t, decoded))
 }
 
 func (d *decoding) avroMap(t *node, x map[string]any) (v value, err error) {
 	switch t.kind {
 	case kindStruct:
-		v, err = d.newNested(len(t.fields))
+		v, err = d.newNestedValue(len(t.fields))
 		for i := 0; err == nil && i < len(t.fields); i++ {
 			f := t.fields[i]
 			v.children[i], err = d.avroValue(f.node, x[f.name])
@@ -138,10 +138,10 @@ func (d *decoding) avroMap(t *node, x map[string]any) (v value, err error) {
 		}
 		return v, err
 	case kindMap:
-		v, err = d.newNested(2 * len(x))
+		v, err = d.newNestedValue(2 * len(x))
 		for i, key := range slices.Sorted(maps.Keys(x)) {
 			if err == nil {
-				v.children[2*i], err = checkedText(key)
+				v.children[2*i], err = validUTF8Value(key)
 			}
 			if err == nil {
 				v.children[2*i+1], err = d.avroValue(t.fields[1].node, x[key])
@@ -163,7 +163,7 @@ func (d *decoding) avroMap(t *node, x map[string]any) (v value, err error) {
 
 // unionValue wraps the value of a union's branch.
 func (d *decoding) unionValue(i int, inner value) (value, error) {
-	v, err := d.newNested(1)
+	v, err := d.newNestedValue(1)
 	if err == nil {
 		v.n, v.children[0] = int64(i), inner
 	}
@@ -184,7 +184,7 @@ func scalarValue(t *node, decoded any) (value, error) {
 	case float64:
 		return value{set: true, f: x}, nil
 	case string:
-		return checkedText(x)
+		return validUTF8Value(x)
 	case []byte:
 		return value{set: true, bytes: x}, nil
 	case [16]byte:

@@ -208,6 +208,6 @@ func TestWholeNumbers(t *testing.T) {
 		"3.0": true, "-0.0": true, "1.5E1": true, "100e-2": true, "0e-9": true,
 		"0.5": false, "10e-2": false, "1e-400": false, "4503599627370496.5": false, "1.0000000000000000001": false,
 	} {
-		require.Equal(t, want, isWhole([]byte(number)), number)
+		require.Equal(t, want, isWholeJSONNumber([]byte(number)), number)
 	}
 }

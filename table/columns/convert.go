@@ -29,8 +29,8 @@ type routeKey struct {
 	*node
 }
 
-// convertFirstFit converts v for the first of columns that can store it without loss.
-func (x *conversion) convertFirstFit(columns []*column, t, among *node, v *value) (value, bool) {
+// convertForFirstFittingColumn converts v for the first of columns that can store it without loss.
+func (x *conversion) convertForFirstFittingColumn(columns []*column, t, among *node, v *value) (value, bool) {
 	for _, c := range columns {
 		if out, ok := x.convert(c, t, among, v); ok || x.budget.Spend(0, cellBytes) != nil {
 			out.at = c.at
@@ -49,7 +49,7 @@ func (x *conversion) convert(c *column, t, among *node, v *value) (value, bool) 
 		return x.convert(c, t.fields[v.n].node, t, &v.children[0])
 	case !c.acceptsAvroName(t, among):
 		return value{}, false
-	case c.holdsAll(t):
+	case c.holdsAllValuesOf(t):
 		return *v, true
 	case c.kind == kindJSON:
 		return bytesValue(x.appendJSON(nil, t, v)), true
@@ -57,12 +57,12 @@ func (x *conversion) convert(c *column, t, among *node, v *value) (value, bool) 
 		if x.routes[routeKey{c, t}] == nil {
 			x.routes[routeKey{c, t}] = [][]*column{candidateColumns(c.children, t)}
 		}
-		out, ok := x.newConverted(1)
+		out, ok := x.allocConvertedValue(1)
 		if ok {
-			out.children[0], ok = x.convertFirstFit(x.routes[routeKey{c, t}][0], t, among, v)
+			out.children[0], ok = x.convertForFirstFittingColumn(x.routes[routeKey{c, t}][0], t, among, v)
 		}
 		return out, ok
-	case c.kind != t.kind && t.keepsText():
+	case c.kind != t.kind && t.retainsJSONText():
 		return x.decodeJSONAs(c, v.bytes)
 	case c.kind != t.kind || c.kind < kindStruct:
 		return convertScalar(c, t, v)
@@ -72,7 +72,7 @@ func (x *conversion) convert(c *column, t, among *node, v *value) (value, bool) 
 	return x.convertListOrMap(c, t, v)
 }
 
-func (x *conversion) newConverted(n int) (value, bool) {
+func (x *conversion) allocConvertedValue(n int) (value, bool) {
 	if x.budget.Spend(0, n*convertedBytes) != nil {
 		return value{}, false
 	}
@@ -88,19 +88,19 @@ func (x *conversion) convertRecord(c *column, t *node, v *value) (value, bool) {
 		}
 		x.routes[routeKey{c, t}] = holders
 	}
-	out, ok := x.newConverted(len(t.fields))
+	out, ok := x.allocConvertedValue(len(t.fields))
 	out.children = out.children[:0]
 	for i, f := range t.fields {
 		if !ok || !v.children[i].set {
 			continue
 		}
-		if h, of := holders[i], f.unwrapOptional(); h != nil && h[0].holdsAll(of) && h[0].acceptsAvroName(of, of) { // the fast path, which most fields take
+		if h, of := holders[i], f.unwrapOptional(); h != nil && h[0].holdsAllValuesOf(of) && h[0].acceptsAvroName(of, of) { // the fast path, which most fields take
 			v.children[i].at = h[0].at
 			out.children = append(out.children, v.children[i])
-		} else if child, held := x.convertFirstFit(holders[i], f.node, f.node, &v.children[i]); held {
+		} else if child, held := x.convertForFirstFittingColumn(holders[i], f.node, f.node, &v.children[i]); held {
 			out.children = append(out.children, child)
 		} else if x.lost == nil {
-			x.lost = inField(f.name, errNoColumn)
+			x.lost = wrapErrorWithField(f.name, errNoColumn)
 		}
 	}
 	if v.more && t.json && len(x.jsonTypeFor(c).index) > len(t.fields) {
@@ -120,10 +120,10 @@ func (x *conversion) convertListOrMap(c *column, t *node, v *value) (value, bool
 	if x.spend(0, len(v.children)/len(c.children)*c.cells*cellBytes) != nil {
 		return value{}, false
 	}
-	if element := t.fields[0].unwrapOptional(); c.kind == kindList && c.children[0].holdsAll(element) && c.children[0].acceptsAvroName(element, element) {
+	if element := t.fields[0].unwrapOptional(); c.kind == kindList && c.children[0].holdsAllValuesOf(element) && c.children[0].acceptsAvroName(element, element) {
 		return *v, true
 	}
-	out, ok := x.newConverted(len(v.children))
+	out, ok := x.allocConvertedValue(len(v.children))
 	for i := 0; ok && i < len(v.children); i++ {
 		of := t.fields[i%len(c.children)].node
 		out.children[i], ok = x.convert(c.children[i%len(c.children)], of, of, &v.children[i])
@@ -154,21 +154,21 @@ func (x *conversion) jsonTypeFor(c *column) *node {
 	if x.readers[c] != nil {
 		return x.readers[c]
 	}
-	t := leaf(c.kind)
+	t := scalarTypeNode(c.kind)
 	switch c.kind {
 	case kindInt, kindDecimal:
 		t.kind = kindLong
 	case kindFloat:
 		t.kind = kindDouble
 	case kindList:
-		t.fields = []field{{node: leaf(kindJSON)}}
+		t.fields = []field{{node: scalarTypeNode(kindJSON)}}
 	case kindMap:
-		t.fields = []field{{node: leaf(kindString)}, {node: leaf(kindJSON)}}
+		t.fields = []field{{node: scalarTypeNode(kindString)}, {node: scalarTypeNode(kindJSON)}}
 	case kindStruct:
 		t.index = map[string]int{}
 		for _, child := range c.children {
 			if !child.Own {
-				t.index[child.Field], t.fields = len(t.fields), append(t.fields, field{child.Field, leaf(kindJSON)})
+				t.index[child.Field], t.fields = len(t.fields), append(t.fields, field{child.Field, scalarTypeNode(kindJSON)})
 			}
 		}
 	}

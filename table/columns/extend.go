@@ -78,7 +78,7 @@ func (e *layoutExtender) enter(c *column, t *node) (leave func()) {
 func (e *layoutExtender) addRoot(root *node) {
 	var rest []field
 	for _, b := range root.branches() {
-		if e.flattens(b.node, root) {
+		if e.hasTopLevelColumns(b.node, root) {
 			e.root.Spread = true
 			e.addFields(e.root, b.node, false)
 		} else {
@@ -111,15 +111,15 @@ func (e *layoutExtender) addFields(parent *column, record *node, isOwn bool) {
 			continue
 		}
 		for _, b := range t.branches() {
-			if s := holders[0].source; !e.adaptUntilCovered(parent.byField[s], b.node, t) {
+			if s := holders[0].source; !e.adaptColumnsUntilTypeFits(parent.byField[s], b.node, t) {
 				e.addColumn(parent, label{source: s, Further: true}, b.node)
 			}
 		}
 	}
 }
 
-// adaptUntilCovered widens each column in turn until one can store every value of type t, and reports whether one can.
-func (e *layoutExtender) adaptUntilCovered(columns []*column, t, among *node) bool {
+// adaptColumnsUntilTypeFits widens each column in turn until one can store every value of type t, and reports whether one can.
+func (e *layoutExtender) adaptColumnsUntilTypeFits(columns []*column, t, among *node) bool {
 	if !e.spend(len(columns), 0) {
 		return false
 	}
@@ -146,14 +146,14 @@ func (e *layoutExtender) adaptColumn(c *column, t, among *node, fixed bool) bool
 	case !e.spend(1+len(c.Avro), 0) || !c.acceptsAvroName(t, among):
 		return false
 	case c.kind == kindUnion:
-		defer e.enter(c, leaf(kindUnion))()
-		if !e.adaptUntilCovered(c.children, t, among) {
+		defer e.enter(c, scalarTypeNode(kindUnion))()
+		if !e.adaptColumnsUntilTypeFits(c.children, t, among) {
 			e.addColumn(c, label{source: source{Field: t.name}, Further: true}, t)
 		}
 	case c.widensTo(t) && !fixed:
 		e.setColumnType(c, t)
 	case c.kind != t.kind || c.kind == kindDecimal:
-		return c.kind == kindJSON || c.holdsAll(t) || c.kind == kindDouble && t.kind == kindInt
+		return c.kind == kindJSON || c.holdsAllValuesOf(t) || c.kind == kindDouble && t.kind == kindInt
 	case c.kind == kindStruct:
 		e.addFields(c, t, false)
 	case c.kind >= kindList:
@@ -173,7 +173,7 @@ func (e *layoutExtender) adaptColumn(c *column, t, among *node, fixed bool) bool
 // completeLabel adds the Avro type name or text kind to a column label from an older release that lacks it. If several branches
 // of a union could be the column's type, it records none of them.
 func (e *layoutExtender) completeLabel(c *column, t, among *node, fixed bool) {
-	if c.kind == kindString && c.Text == "" && (t.kind == kindString || e.asJSON(c, t)) {
+	if c.kind == kindString && c.Text == "" && (t.kind == kindString || e.storesAsJSONText(c, t)) {
 		if t.kind != kindString {
 			c.kind = kindJSON
 		}
@@ -233,14 +233,14 @@ func (e *layoutExtender) newColumn(parent *column, name string, l label, t *node
 	return c
 }
 
-// asJSON reports whether a new column would hold the values of t as JSON text.
-func (e *layoutExtender) asJSON(c *column, t *node) bool {
+// storesAsJSONText reports whether a new column would hold the values of t as JSON text.
+func (e *layoutExtender) storesAsJSONText(c *column, t *node) bool {
 	return t.kind == kindJSON || t.kind >= kindStruct && (len(t.fields) == 0 || slices.Contains(e.path, t) || len(e.path) >= depthMax || c.ID >= columnsMax)
 }
 
 // setColumnType gives a column the type for t.
 func (e *layoutExtender) setColumnType(c *column, t *node) {
-	if c.kind = t.kind; e.asJSON(c, t) {
+	if c.kind = t.kind; e.storesAsJSONText(c, t) {
 		c.kind = kindJSON
 	}
 	switch c.kind {

@@ -21,7 +21,7 @@ import (
 // jsonShape returns the shape of a JSON Schema. Its compact text gives the order of the properties.
 // The decoder checks types and additionalProperties, and no other constraint.
 func jsonShape(schema *jsonschema.Schema, compactText string) *Shape {
-	j := &jsonNodes{namePositions(compactText), map[*jsonschema.Schema]*node{}, shapeBudget()}
+	j := &jsonTypeBuilder{jsonPropertyPositions(compactText), map[*jsonschema.Schema]*node{}, shapeBudget()}
 	root := j.node(schema)
 	shape := &Shape{Name: schema.Title, root: root, decode: func(d *decoding, payload []byte) (value, error) {
 		v, err := d.jsonDocument(root, payload)
@@ -42,8 +42,8 @@ func jsonShape(schema *jsonschema.Schema, compactText string) *Shape {
 	return shape.rejectIfOverBudget(&j.budget)
 }
 
-// namePositions returns the position in the JSON text at which each key first has an object as its value.
-func namePositions(compactText string) map[string]int {
+// jsonPropertyPositions returns the position in the JSON text at which each key first has an object as its value.
+func jsonPropertyPositions(compactText string) map[string]int {
 	first, in := map[string]int{}, jsontext.NewDecoder(strings.NewReader(compactText), jsontext.AllowDuplicateNames(true))
 	for token, err := in.ReadToken(); err == nil; token, err = in.ReadToken() {
 		if at := int(in.InputOffset()); strings.HasPrefix(compactText[at:], ":{") {
@@ -53,14 +53,14 @@ func namePositions(compactText string) map[string]int {
 	return first
 }
 
-type jsonNodes struct {
+type jsonTypeBuilder struct {
 	place  map[string]int
 	nodes  map[*jsonschema.Schema]*node
 	budget format.Budget
 }
 
 // applicableSchemas returns the schemas that all apply to a value: s, and those of its $ref and allOf.
-func (j *jsonNodes) applicableSchemas(s *jsonschema.Schema) []*jsonschema.Schema {
+func (j *jsonTypeBuilder) applicableSchemas(s *jsonschema.Schema) []*jsonschema.Schema {
 	all, seen := []*jsonschema.Schema{s}, map[*jsonschema.Schema]bool{s: true}
 	for i := 0; i < len(all); i++ {
 		if p := all[i]; j.budget.Spend(1+len(p.AllOf)+len(p.AnyOf)+len(p.OneOf), len(cmp.Or(p.Enum, new(jsonschema.Enum)).Values)) != nil {
@@ -105,10 +105,10 @@ func typesOf(s *jsonschema.Schema) []string {
 	return nil
 }
 
-func (j *jsonNodes) node(s *jsonschema.Schema) *node {
+func (j *jsonTypeBuilder) node(s *jsonschema.Schema) *node {
 	all := slices.DeleteFunc(j.applicableSchemas(s), func(p *jsonschema.Schema) bool { return typesOf(p) == nil && len(alternatives(p)) < 2 })
 	if len(all) == 0 {
-		return leaf(kindJSON)
+		return scalarTypeNode(kindJSON)
 	}
 	if len(all) == 1 {
 		s = all[0] // all references to a type share one node, so recursion is detected immediately
@@ -116,7 +116,7 @@ func (j *jsonNodes) node(s *jsonschema.Schema) *node {
 	if t := j.nodes[s]; t != nil {
 		return t
 	}
-	t := leaf(kindUnion)
+	t := scalarTypeNode(kindUnion)
 	j.nodes[s] = t
 	var types []string
 	if i := slices.IndexFunc(all, func(p *jsonschema.Schema) bool { return len(typesOf(p)) > 0 }); i >= 0 {
@@ -159,7 +159,7 @@ var (
 	jsonKinds = [kindMap + 1]jsontext.Kind{kindBool: 't', kindLong: '0', kindDouble: '0', kindString: '"', kindList: '[', kindStruct: '{', kindMap: '{'}
 )
 
-func (j *jsonNodes) fill(t *node, name string, all []*jsonschema.Schema) *node {
+func (j *jsonTypeBuilder) fill(t *node, name string, all []*jsonschema.Schema) *node {
 	t.kind, t.name, t.json = jsonTypes[name], name, true
 	properties := map[string]*jsonschema.Schema{}
 	var items, additional *jsonschema.Schema
@@ -190,7 +190,7 @@ func (j *jsonNodes) fill(t *node, name string, all []*jsonschema.Schema) *node {
 		}
 	case additional != nil:
 		t.kind = kindMap
-		t.fields = []field{{node: leaf(kindString)}, {node: j.node(additional)}}
+		t.fields = []field{{node: scalarTypeNode(kindString)}, {node: j.node(additional)}}
 	default:
 		t.kind = kindJSON
 	}
@@ -250,7 +250,7 @@ func (d *decoding) jsonValue(t *node) (value, error) {
 			s, err := d.json.text()
 			return value{set: true, bytes: s}, err
 		case '{', '[':
-			return d.jsonNested(t)
+			return d.decodeJSONObjectOrArray(t)
 		default:
 		}
 	}
@@ -267,7 +267,7 @@ func (d *decoding) jsonValue(t *node) (value, error) {
 		v.bytes = raw
 		return v, nil
 	}
-	return d.orNull(jsonNumber(t, raw))
+	return d.nullIfOutOfRange(jsonNumber(t, raw))
 }
 
 func jsonNumber(t *node, raw []byte) (value, error) {
@@ -277,14 +277,14 @@ func jsonNumber(t *node, raw []byte) (value, error) {
 		}
 	}
 	f, err := strconv.ParseFloat(string(raw), 64)
-	if err != nil || t.kind == kindLong && (math.Abs(f) >= 1<<53 || !isWhole(raw)) {
+	if err != nil || t.kind == kindLong && (math.Abs(f) >= 1<<53 || !isWholeJSONNumber(raw)) {
 		return value{}, fmt.Errorf("%.40s does not fit a %s", raw, t.kind)
 	}
 	return value{set: true, n: int64(f), f: f, bytes: raw}, nil
 }
 
-// isWhole reports whether a JSON number has no fraction. A float64 may have rounded one away.
-func isWhole(number []byte) bool {
+// isWholeJSONNumber reports whether a JSON number has no fraction. A float64 may have rounded one away.
+func isWholeJSONNumber(number []byte) bool {
 	mantissa, power, _ := strings.Cut(strings.ToLower(string(number)), "e")
 	whole, fraction, _ := strings.Cut(mantissa, ".")
 	digits := strings.TrimRight(whole+fraction, "0")
@@ -292,18 +292,18 @@ func isWhole(number []byte) bool {
 	return strings.Trim(digits, "-") == "" || int64(len(digits)-len(whole)) <= exponent
 }
 
-func (d *decoding) jsonNested(t *node) (v value, err error) {
+func (d *decoding) decodeJSONObjectOrArray(t *node) (v value, err error) {
 	if _, err = d.json.ReadToken(); err != nil {
 		return v, err
 	}
 	start := d.json.InputOffset() - 1
 	if v.set = true; t.kind == kindStruct {
-		v, err = d.newNested(len(t.fields))
+		v, err = d.newNestedValue(len(t.fields))
 	}
 	for err == nil {
 		if next := d.json.PeekKind(); next == '}' || next == ']' {
 			if t.kind == kindMap {
-				v.children = lastOfEachKey(v.children)
+				v.children = deduplicateMapKeys(v.children)
 			}
 			_, err = d.json.ReadToken()
 			v.bytes = d.json.payload[start:d.json.InputOffset()]
@@ -341,8 +341,8 @@ func (d *decoding) jsonMember(t *node, v *value) (err error) {
 	return d.json.SkipValue()
 }
 
-// lastOfEachKey removes repeated keys from the pairs of a map. Engines refuse to read them.
-func lastOfEachKey(pairs []value) []value {
+// deduplicateMapKeys removes repeated keys from the pairs of a map. Engines refuse to read them.
+func deduplicateMapKeys(pairs []value) []value {
 	at := make(map[string]int, len(pairs)/2)
 	kept := pairs[:0]
 	for i := 0; i < len(pairs); i += 2 {

@@ -7,9 +7,9 @@ import (
 	"github.com/apache/iceberg-go"
 )
 
-// flattens reports whether the fields of t are stored as top-level columns. t is a schema's root type, or a branch of a root
+// hasTopLevelColumns reports whether the fields of t are stored as top-level columns. t is a schema's root type, or a branch of a root
 // union. A record keeps its columns when the root changes to or from a union.
-func (l *Layout) flattens(t, root *node) bool {
+func (l *Layout) hasTopLevelColumns(t, root *node) bool {
 	wrapped := slices.ContainsFunc(l.root.byField[wholeValueField], func(c *column) bool {
 		return c.kind == kindUnion && slices.ContainsFunc(c.children, func(b *column) bool { return b.Field == t.name || t.named() && slices.Contains(b.Avro, t.name) })
 	})
@@ -71,8 +71,8 @@ func (c *column) mayBeRenamedTo(t *node) bool {
 	return shared == len(c.byField)
 }
 
-// holdsAll reports whether the column holds every value of a scalar type as it is.
-func (c *column) holdsAll(t *node) bool {
+// holdsAllValuesOf reports whether the column holds every value of a scalar type as it is.
+func (c *column) holdsAllValuesOf(t *node) bool {
 	if decimal, ok := c.Type.(iceberg.DecimalType); ok {
 		return t.kind == kindDecimal && decimal.Scale() == t.scale && decimal.Precision() >= t.precision
 	}

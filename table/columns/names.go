@@ -25,17 +25,17 @@ const (
 
 // builtinColumns lists the columns of every table, in the order in which Rows.Add fills them.
 var builtinColumns = &node{kind: kindStruct, fields: []field{
-	{Partition, leaf(kindInt)},
-	{"_offset", leaf(kindLong)},
-	{Timestamp, leaf(kindTimestampTz)},
-	{"_key", leaf(kindBinary)},
-	{"_headers", &node{kind: kindList, fields: []field{{node: &node{kind: kindStruct, fields: []field{{"key", leaf(kindString)}, {"value", leaf(kindBinary)}}}}}}},
-	{SchemaID, leaf(kindInt)},
-	{"_tombstone", leaf(kindBool)},
-	{Error, leaf(kindString)},
-	{"_raw", leaf(kindBinary)},
-	{"_value", leaf(kindString)},
-	{"_message_type", leaf(kindString)},
+	{Partition, scalarTypeNode(kindInt)},
+	{"_offset", scalarTypeNode(kindLong)},
+	{Timestamp, scalarTypeNode(kindTimestampTz)},
+	{"_key", scalarTypeNode(kindBinary)},
+	{"_headers", &node{kind: kindList, fields: []field{{node: &node{kind: kindStruct, fields: []field{{"key", scalarTypeNode(kindString)}, {"value", scalarTypeNode(kindBinary)}}}}}}},
+	{SchemaID, scalarTypeNode(kindInt)},
+	{"_tombstone", scalarTypeNode(kindBool)},
+	{Error, scalarTypeNode(kindString)},
+	{"_raw", scalarTypeNode(kindBinary)},
+	{"_value", scalarTypeNode(kindString)},
+	{"_message_type", scalarTypeNode(kindString)},
 }}
 
 // originalBuiltins lists the built-in columns of releases that stored no column labels. In a table without labels, a column named
@@ -106,9 +106,9 @@ type SparkRefusal struct {
 }
 
 // SparkRefusals lists the columns whose name or type Spark refuses.
-func (l *Layout) SparkRefusals() []SparkRefusal { return l.root.refusals("") }
+func (l *Layout) SparkRefusals() []SparkRefusal { return l.root.findSparkIncompatibilities("") }
 
-func (c *column) refusals(path string) (all []SparkRefusal) {
+func (c *column) findSparkIncompatibilities(path string) (all []SparkRefusal) {
 	for _, child := range c.children {
 		name := path + child.Name
 		if slices.Contains(reservedNames, name) {
@@ -121,7 +121,7 @@ func (c *column) refusals(path string) (all []SparkRefusal) {
 		if _, isTime := child.Type.(iceberg.TimeType); isTime {
 			all = append(all, SparkRefusal{name, "Spark lacks the type time", "start a new table, or drop the column and its values with another engine; the writer then adds it as text"})
 		}
-		all = append(all, child.refusals(name+".")...)
+		all = append(all, child.findSparkIncompatibilities(name+".")...)
 	}
 	return all
 }

@@ -18,7 +18,7 @@ import (
 const protoDepthMax = 100
 
 // shape returns the shape of a Protobuf message.
-func (names protoNames) shape(message protoreflect.MessageDescriptor) *Shape {
+func (names protoTypesByName) shape(message protoreflect.MessageDescriptor) *Shape {
 	root := names.message(message)
 	return &Shape{Name: string(message.FullName()), root: root, messages: names, decode: func(d *decoding, payload []byte) (value, error) {
 		m := dynamicpb.NewMessage(message)
@@ -38,9 +38,9 @@ var protoKinds = map[protoreflect.Kind]kind{
 	protoreflect.StringKind: kindString, protoreflect.EnumKind: kindString, protoreflect.BytesKind: kindBinary,
 }
 
-type protoNames map[protoreflect.FullName]*node
+type protoTypesByName map[protoreflect.FullName]*node
 
-func (names protoNames) message(m protoreflect.MessageDescriptor) *node {
+func (names protoTypesByName) message(m protoreflect.MessageDescriptor) *node {
 	if t := names[m.FullName()]; t != nil {
 		return t
 	}
@@ -49,13 +49,13 @@ func (names protoNames) message(m protoreflect.MessageDescriptor) *node {
 	switch name, wellKnown := strings.CutPrefix(string(m.FullName()), "google.protobuf."); {
 	case !wellKnown:
 	case name == "Timestamp" && fields.Len() == 2 && is(0, protoreflect.Int64Kind) && is(1, protoreflect.Int32Kind):
-		return leaf(kindTimestampTz)
+		return scalarTypeNode(kindTimestampTz)
 	case m.ParentFile().Path() == "google/protobuf/struct.proto":
-		return leaf(kindJSON)
+		return scalarTypeNode(kindJSON)
 	case strings.HasSuffix(name, "Value") && fields.Len() == 1 && fields.Get(0).Message() == nil && !fields.Get(0).IsList():
 		return names.elementNode(fields.Get(0))
 	}
-	t := leaf(kindStruct)
+	t := scalarTypeNode(kindStruct)
 	names[m.FullName()] = t
 	for i := range fields.Len() {
 		f := fields.Get(i)
@@ -73,11 +73,11 @@ func (names protoNames) message(m protoreflect.MessageDescriptor) *node {
 	return t
 }
 
-func (names protoNames) elementNode(f protoreflect.FieldDescriptor) *node {
+func (names protoTypesByName) elementNode(f protoreflect.FieldDescriptor) *node {
 	if m := f.Message(); m != nil {
 		return names.message(m)
 	}
-	t := leaf(protoKinds[f.Kind()])
+	t := scalarTypeNode(protoKinds[f.Kind()])
 	t.precision = 20 // the digits of a uint64
 	return t
 }
@@ -87,7 +87,7 @@ func (d *decoding) protoMessage(t *node, m protoreflect.Message) (value, error) 
 	d.partial = d.partial || len(m.GetUnknown()) > 0
 	switch t.kind {
 	case kindStruct:
-		v, err := d.newNested(len(t.fields))
+		v, err := d.newNestedValue(len(t.fields))
 		for i := 0; err == nil && i < len(t.fields); i++ {
 			if f := fields.Get(i); !f.HasPresence() || m.Has(f) {
 				v.children[i], err = d.protoField(t.fields[i].node, f, m.Get(f))
@@ -96,15 +96,15 @@ func (d *decoding) protoMessage(t *node, m protoreflect.Message) (value, error) 
 		}
 		return v, err
 	case kindTimestampTz:
-		return d.orNull(timestampValue(time.Unix(m.Get(fields.Get(0)).Int(), m.Get(fields.Get(1)).Int())))
+		return d.nullIfOutOfRange(timestampValue(time.Unix(m.Get(fields.Get(0)).Int(), m.Get(fields.Get(1)).Int())))
 	case kindJSON:
 		encoded, err := protojson.Marshal(m.Interface())
 		if err == nil {
 			err = (*jsontext.Value)(&encoded).Compact()
 		}
-		return d.orNull(bytesValue(encoded), err)
+		return d.nullIfOutOfRange(bytesValue(encoded), err)
 	default: // a wrapper, such as Int64Value
-		return d.protoSingle(t, fields.Get(0), m.Get(fields.Get(0)))
+		return d.decodeProtoElement(t, fields.Get(0), m.Get(fields.Get(0)))
 	}
 }
 
@@ -112,9 +112,9 @@ func (d *decoding) protoField(t *node, f protoreflect.FieldDescriptor, x protore
 	switch {
 	case f.IsList():
 		list := x.List()
-		v, err := d.newNested(list.Len())
+		v, err := d.newNestedValue(list.Len())
 		for i := 0; err == nil && i < list.Len(); i++ {
-			v.children[i], err = d.protoSingle(t.fields[0].node, f, list.Get(i))
+			v.children[i], err = d.decodeProtoElement(t.fields[0].node, f, list.Get(i))
 		}
 		return v, err
 	case f.IsMap():
@@ -123,26 +123,26 @@ func (d *decoding) protoField(t *node, f protoreflect.FieldDescriptor, x protore
 			keys = append(keys, key)
 		}
 		slices.SortFunc(keys, func(a, b protoreflect.MapKey) int { return cmp.Compare(a.String(), b.String()) })
-		v, err := d.newNested(2 * len(keys))
+		v, err := d.newNestedValue(2 * len(keys))
 		for i := 0; err == nil && i < len(keys); i++ {
-			if v.children[2*i], err = d.protoSingle(t.fields[0].node, f.MapKey(), keys[i].Value()); !v.children[2*i].set {
+			if v.children[2*i], err = d.decodeProtoElement(t.fields[0].node, f.MapKey(), keys[i].Value()); !v.children[2*i].set {
 				return value{}, err // a map has no null key
 			} else if err == nil {
-				v.children[2*i+1], err = d.protoSingle(t.fields[1].node, f.MapValue(), x.Map().Get(keys[i]))
+				v.children[2*i+1], err = d.decodeProtoElement(t.fields[1].node, f.MapValue(), x.Map().Get(keys[i]))
 			}
 		}
 		return v, err
 	}
-	return d.protoSingle(t, f, x)
+	return d.decodeProtoElement(t, f, x)
 }
 
-func (d *decoding) protoSingle(t *node, f protoreflect.FieldDescriptor, x protoreflect.Value) (value, error) {
+func (d *decoding) decodeProtoElement(t *node, f protoreflect.FieldDescriptor, x protoreflect.Value) (value, error) {
 	switch x := x.Interface().(type) {
 	case protoreflect.Message:
 		return d.protoMessage(t, x)
 	case protoreflect.EnumNumber:
 		if symbol := f.Enum().Values().ByNumber(x); symbol != nil {
-			return d.orNull(textValue(string(symbol.Name())), nil)
+			return d.nullIfOutOfRange(textValue(string(symbol.Name())), nil)
 		}
 		return textValue(strconv.Itoa(int(x))), nil
 	case uint32:
@@ -150,6 +150,6 @@ func (d *decoding) protoSingle(t *node, f protoreflect.FieldDescriptor, x protor
 	case uint64:
 		return intValue(int64(x)), nil // the low half of a decimal
 	default:
-		return d.orNull(scalarValue(t, x))
+		return d.nullIfOutOfRange(scalarValue(t, x))
 	}
 }

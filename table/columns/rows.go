@@ -92,7 +92,7 @@ func (r *Rows) Add(record *kgo.Record, reading EncodedValue) (bad bool) {
 	r.budget = format.NewBudget(math.MaxInt, math.MaxInt, format.ErrTooLarge) // built-in values need no limit, since they do not expand
 	for i, f := range builtinColumns.fields {
 		for _, c := range r.own[i] {
-			if c.holdsAll(f.node) {
+			if c.holdsAllValuesOf(f.node) {
 				write(r.builder.Field(int(c.at)), &row.children[i])
 			} else if v, ok := r.convert(c, f.node, f.node, &row.children[i]); ok {
 				write(r.builder.Field(int(c.at)), &v)
@@ -130,15 +130,15 @@ func (r *Rows) decode(reading EncodedValue) (_ []value, name string, err error) 
 	}
 	var fields value
 	var complete bool
-	if r.layout.flattens(t, root) {
+	if r.layout.hasTopLevelColumns(t, root) {
 		fields, complete = r.convertRecord(top, t, &v)
-	} else if top.Spread && t.keepsText() && v.bytes[0] == '{' {
+	} else if top.Spread && t.retainsJSONText() && v.bytes[0] == '{' {
 		fields, complete = r.decodeJSONAs(top, v.bytes)
 	}
 	if complete {
 		return fields.children, name, nil
 	}
-	if v, complete = r.convertFirstFit(top.columnsOf(wholeValueField, wrapInRecord(t)), t, root, &v); !complete {
+	if v, complete = r.convertForFirstFittingColumn(top.columnsOf(wholeValueField, wrapInRecord(t)), t, root, &v); !complete {
 		r.lost = errNoColumn
 		return fields.children, name, nil
 	}

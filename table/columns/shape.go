@@ -72,8 +72,8 @@ func (t *node) unwrapOptional() *node { return cmp.Or(t.optional, t) }
 
 func (t *node) named() bool { return t.avro != "" && t.avro != unnamed }
 
-// keepsText reports whether decoded values of this type keep their original JSON text in value.bytes.
-func (t *node) keepsText() bool { return t.kind == kindJSON || t.json && t.kind != kindString }
+// retainsJSONText reports whether decoded values of this type keep their original JSON text in value.bytes.
+func (t *node) retainsJSONText() bool { return t.kind == kindJSON || t.json && t.kind != kindString }
 
 // branches returns the branches of a union, or else the type itself.
 func (t *node) branches() []field {
@@ -88,7 +88,7 @@ type field struct {
 	*node
 }
 
-func leaf(k kind) *node { return &node{kind: k, name: k.String()} }
+func scalarTypeNode(k kind) *node { return &node{kind: k, name: k.String()} }
 
 // value is a decoded value. The kind of its type decides which fields are used.
 type value struct {
@@ -116,7 +116,7 @@ func boolValue(b bool) value {
 	return intValue(0)
 }
 
-func checkedText(s string) (value, error) {
+func validUTF8Value(s string) (value, error) {
 	if !utf8.ValidString(s) {
 		return value{}, errors.New("the string is not UTF-8")
 	}
@@ -137,7 +137,7 @@ type Shape struct {
 	// Name is that of a Protobuf message, or the title of a JSON Schema. An Avro type has its name in its node.
 	Name     string
 	root     *node
-	messages protoNames // shared by the shapes of one Protobuf schema
+	messages protoTypesByName // shared by the shapes of one Protobuf schema
 	decode   func(d *decoding, payload []byte) (value, error)
 }
 
@@ -147,7 +147,7 @@ func ShapeOf(schema *format.Schema, message protoreflect.MessageDescriptor) *Sha
 	case format.Avro:
 		return avroShape(schema.Avro())
 	case format.Protobuf:
-		return protoNames{}.shape(message)
+		return protoTypesByName{}.shape(message)
 	default:
 		return jsonShape(schema.JSON(), schema.Text())
 	}
@@ -159,7 +159,7 @@ func MessageShapes(schema *format.Schema, most int) (shapes []*Shape) {
 	if err != nil {
 		return nil
 	}
-	names := protoNames{}
+	names := protoTypesByName{}
 	for lists := []protoreflect.MessageDescriptors{first.ParentFile().Messages()}; len(lists) > 0; lists = lists[1:] {
 		for i := range min(lists[0].Len(), most-len(shapes)) {
 			if message := lists[0].Get(i); !message.IsMapEntry() {
@@ -178,7 +178,7 @@ func shapeBudget() format.Budget {
 // rejectIfOverBudget returns s, or a shape that refuses every value if reading the schema exceeded its budget.
 func (s *Shape) rejectIfOverBudget(budget *format.Budget) *Shape {
 	if err := budget.Spend(0, 0); err != nil {
-		return &Shape{root: leaf(kindUnion), decode: func(*decoding, []byte) (value, error) { return value{}, err }}
+		return &Shape{root: scalarTypeNode(kindUnion), decode: func(*decoding, []byte) (value, error) { return value{}, err }}
 	}
 	return s
 }
@@ -231,8 +231,8 @@ func (d *decoding) spend(values, bytes int) error {
 	return d.budget.Spend(values, bytes)
 }
 
-// orNull charges a scalar to the budget. An out-of-range value becomes null, so the row keeps its other fields.
-func (d *decoding) orNull(v value, err error) (value, error) {
+// nullIfOutOfRange charges a scalar to the budget. An out-of-range value becomes null, so the row keeps its other fields.
+func (d *decoding) nullIfOutOfRange(v value, err error) (value, error) {
 	if d.lost == nil {
 		d.lost = err
 	}
@@ -244,12 +244,12 @@ func (d *decoding) attributeToField(name string, err error) error {
 	if err == nil && d.lost == nil {
 		return nil
 	}
-	d.lost = inField(name, d.lost)
-	return inField(name, err)
+	d.lost = wrapErrorWithField(name, d.lost)
+	return wrapErrorWithField(name, err)
 }
 
-// newNested returns a value with n null children.
-func (d *decoding) newNested(n int) (value, error) {
+// newNestedValue returns a value with n null children.
+func (d *decoding) newNestedValue(n int) (value, error) {
 	if err := d.spend(n, n*cellBytes); err != nil {
 		return value{}, err
 	}
@@ -270,7 +270,7 @@ func (d *decoding) allocNested(n int) value {
 // fieldError names the innermost field of a failure.
 type fieldError struct{ error }
 
-func inField(name string, err error) error {
+func wrapErrorWithField(name string, err error) error {
 	if _, named := errors.AsType[fieldError](err); err == nil || named {
 		return err
 	}
@@ -282,7 +282,7 @@ func (d *decoding) appendJSON(out []byte, t *node, v *value) []byte {
 	if !v.set || d.budget.Spend(0, 0) != nil {
 		return append(out, "null"...)
 	}
-	if t = t.unwrapOptional(); t.keepsText() {
+	if t = t.unwrapOptional(); t.retainsJSONText() {
 		return append(out, v.bytes...)
 	}
 	switch t.kind {

@@ -57,9 +57,9 @@ func (s *session) findTruncation(ctx context.Context, gap *rules.Gap, log rules.
 	return lacks, err
 }
 
-// checkContinues verifies that the table contains the log's last records before chunk. This replaces the checksum comparison when
+// verifyLogContinuesTable verifies that the table contains the log's last records before chunk. This replaces the checksum comparison when
 // compaction has removed the last copied record.
-func (s *session) checkContinues(ctx context.Context, chunk *source.Chunk) error {
+func (s *session) verifyLogContinuesTable(ctx context.Context, chunk *source.Chunk) error {
 	if !chunk.Uncompared || !s.KeepHistory {
 		return nil
 	}
@@ -78,8 +78,8 @@ func (s *session) checkContinues(ctx context.Context, chunk *source.Chunk) error
 	return rules.Gaps{gap}
 }
 
-// checkHoles decides whether offsets without a record in a chunk are harmless, or a gap in the table.
-func (s *session) checkHoles(ctx context.Context, chunk *source.Chunk) error {
+// checkMissingOffsets decides whether offsets without a record in a chunk are harmless, or a gap in the table.
+func (s *session) checkMissingOffsets(ctx context.Context, chunk *source.Chunk) error {
 	p, hole := &s.pending, chunk.Hole
 	if hole == nil {
 		return nil
@@ -117,7 +117,7 @@ func (s *session) checkHoles(ctx context.Context, chunk *source.Chunk) error {
 	return nil
 }
 
-func (s *session) logAccepted(gaps rules.Gaps) {
+func (s *session) logAcceptedGaps(gaps rules.Gaps) {
 	for _, gap := range gaps {
 		s.log.Warn("accepted a gap, and recorded it in the table", "gap", gap.String())
 	}

@@ -41,7 +41,7 @@ type pendingCommit struct {
 	gaps     rules.Gaps
 	cleanup  *rules.Cleanup // the topic's cleanup settings; nil until offsets without a record are met
 
-	held      map[rules.Day][]heldRecord
+	held      map[rules.Day][]bufferedRecord
 	heldBytes int
 	open      []*warehouse.DataFile // the least recently written first
 	openFor   *iceberg.Schema
@@ -51,13 +51,13 @@ type pendingCommit struct {
 	rows, bad, bytes int64
 }
 
-type heldRecord struct {
+type bufferedRecord struct {
 	*kgo.Record
 	reading columns.EncodedValue
 }
 
-func newPending(from rules.Position) pendingCommit {
-	return pendingCommit{from: from, to: from.WithPartitions(0), held: map[rules.Day][]heldRecord{}}
+func newPendingCommit(from rules.Position) pendingCommit {
+	return pendingCommit{from: from, to: from.WithPartitions(0), held: map[rules.Day][]bufferedRecord{}}
 }
 
 func (p *pendingCommit) full() bool { return p.bytes >= commitBytes || len(p.uploaded) >= commitFiles }
@@ -66,10 +66,10 @@ func (p *pendingCommit) full() bool { return p.bytes >= commitBytes || len(p.upl
 func (s *session) perTableLimit(bytes int) int { return bytes / min(s.Tables, 16) }
 
 func (s *session) addChunk(ctx context.Context, chunk *source.Chunk) error {
-	if err := s.checkContinues(ctx, chunk); err != nil {
+	if err := s.verifyLogContinuesTable(ctx, chunk); err != nil {
 		return err
 	}
-	if err := s.checkHoles(ctx, chunk); err != nil {
+	if err := s.checkMissingOffsets(ctx, chunk); err != nil {
 		return err
 	}
 	p, i := &s.pending, chunk.Partition
@@ -90,7 +90,7 @@ func (s *session) addChunk(ctx context.Context, chunk *source.Chunk) error {
 			}
 		}
 		day := rules.DayOf(columns.TimestampMillis(record))
-		p.held[day] = append(p.held[day], heldRecord{record, reading})
+		p.held[day] = append(p.held[day], bufferedRecord{record, reading})
 		p.to.Offsets[i], p.to.Epochs[i], p.to.Sums[i] = record.Offset+1, record.LeaderEpoch, source.Checksum(record)
 		p.rows, p.heldBytes = p.rows+1, p.heldBytes+recordBytes+headerBytes*len(record.Headers)
 		bytes += len(record.Key) + len(record.Value)
@@ -198,13 +198,13 @@ func (s *session) flush(ctx context.Context) error {
 	return nil
 }
 
-var errNoFrame = errors.New("the value does not start with a schema id, as the others of this table do")
+var errNoSchemaIDHeader = errors.New("the value does not start with a schema id, as the others of this table do")
 
 func (s *session) writeDay(ctx context.Context, rows *columns.Rows, day rules.Day) error {
 	p := &s.pending
 	for n, r := range p.held[day] {
 		if s.usesRegistry && r.Value != nil && r.reading.Shape == nil && r.reading.Err == nil {
-			r.reading.Err = errNoFrame
+			r.reading.Err = errNoSchemaIDHeader
 		}
 		if rows.Add(r.Record, r.reading) {
 			p.bad++

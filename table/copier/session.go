@@ -89,7 +89,7 @@ func (c *Copier) runSession(ctx context.Context) (err error) {
 func (s *session) open(ctx context.Context) error {
 	err := s.retryStep(stepRead, func() (err error) {
 		if s.first, err = s.topic.State(s.signal); err == nil {
-			err = s.checkCleanup(s.signal)
+			err = s.checkCleanupPolicy(s.signal)
 		}
 		return err
 	})
@@ -103,7 +103,7 @@ func (s *session) open(ctx context.Context) error {
 		s.log.Info("copying the topic", "table", s.table.Location(), "lag", s.table.Position().Lag(s.first.Ends))
 	}
 	s.started, s.committed = true, time.Now()
-	s.pending, s.usesRegistry = newPending(s.table.Position()), s.table.UsesRegistry()
+	s.pending, s.usesRegistry = newPendingCommit(s.table.Position()), s.table.UsesRegistry()
 	hasGaps := s.table.Gaps() != nil
 	for _, epoch := range s.pending.from.Epochs {
 		s.hadRead = append(s.hadRead, epoch != rules.NoEpoch || hasGaps)
@@ -136,7 +136,7 @@ func (s *session) openTable(ctx context.Context) error {
 			return &rules.StopError{Err: gaps}
 		case rolledBack:
 			if err = s.table.Append(ctx, nil, s.table.Position(), gaps); err == nil {
-				s.logAccepted(gaps)
+				s.logAcceptedGaps(gaps)
 			}
 		case err == nil:
 			files, err := s.table.RepairBounds(ctx)
@@ -151,8 +151,8 @@ func (s *session) openTable(ctx context.Context) error {
 	}
 }
 
-// checkCleanup rejects a compacted topic, unless KeepHistory is set. It then records the cleanup settings in the position.
-func (s *session) checkCleanup(ctx context.Context) error {
+// checkCleanupPolicy rejects a compacted topic, unless KeepHistory is set. It then records the cleanup settings in the position.
+func (s *session) checkCleanupPolicy(ctx context.Context) error {
 	cleanup, err := s.topic.Cleanup(ctx)
 	if p := &s.pending; s.KeepHistory { // with KeepHistory, the right to describe the topic's configs is optional
 		p.to = p.to.WithCleanup(cleanup, p.from)
@@ -221,7 +221,7 @@ func (s *session) commit(ctx context.Context) error {
 	if (p.rows > 0 || s.KeepHistory) && s.waits[stepRead] == nil {
 		side, cancel := context.WithTimeout(ctx, optionalRequestTimeout)
 		defer cancel()
-		if err := s.attemptWithTimeout(stepRead, func() error { return s.checkCleanup(side) }); errors.As(err, new(*rules.StopError)) || errors.Is(err, errStuck) {
+		if err := s.attemptWithTimeout(stepRead, func() error { return s.checkCleanupPolicy(side) }); errors.As(err, new(*rules.StopError)) || errors.Is(err, errStuck) {
 			return err
 		}
 	}
@@ -259,8 +259,8 @@ func (s *session) commit(ctx context.Context) error {
 		}
 		s.log.Debug("committed", "rows", p.rows, "files", len(p.uploaded))
 	}
-	s.logAccepted(p.gaps)
-	s.pending = newPending(p.to)
+	s.logAcceptedGaps(p.gaps)
+	s.pending = newPendingCommit(p.to)
 	return s.publishPosition(ctx)
 }
 

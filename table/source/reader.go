@@ -255,7 +255,7 @@ func (r *Reader) readPartition(ctx context.Context, u *kmsg.FetchResponseTopicPa
 	diverges := err == nil && u.DivergingEpoch.EndOffset >= 0
 	switch {
 	case errors.Is(err, kerr.OffsetOutOfRange):
-		return nil, r.outOfRange(ctx, i)
+		return nil, r.explainOffsetOutOfRange(ctx, i)
 	case err != nil:
 		r.recordError(i, err)
 		return nil, nil //nolint:nilnil // see the comment
@@ -297,7 +297,7 @@ func (r *Reader) decodeChunk(u *kmsg.FetchResponseTopicPartition) *Chunk {
 	chunk := &Chunk{Partition: i, Next: offset, Epoch: r.position.Epochs[i], Sum: r.position.Sums[i]}
 	fetched := len(u.RecordBatches)
 	var batches []batchHeader
-	batches, u.RecordBatches = firstBatches(u.RecordBatches)
+	batches, u.RecordBatches = limitBatchesToChunk(u.RecordBatches)
 	var unpacker limitedDecompressor
 	read, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{
 		Offset: offset, IsolationLevel: kgo.ReadCommitted(), Topic: r.topic.Name, Partition: i,
@@ -331,8 +331,8 @@ func (r *Reader) decodeChunk(u *kmsg.FetchResponseTopicPartition) *Chunk {
 	return chunk
 }
 
-// outOfRange handles OFFSET_OUT_OF_RANGE. It returns the gaps of all partitions, so the operator sees them together.
-func (r *Reader) outOfRange(ctx context.Context, partition int32) error {
+// explainOffsetOutOfRange handles OFFSET_OUT_OF_RANGE. It returns the gaps of all partitions, so the operator sees them together.
+func (r *Reader) explainOffsetOutOfRange(ctx context.Context, partition int32) error {
 	r.recordError(partition, kerr.OffsetOutOfRange)
 	log, err := r.topic.State(ctx)
 	if err != nil {
@@ -351,8 +351,8 @@ type batchHeader struct {
 	epoch               int32
 }
 
-// firstBatches truncates fetched batches after chunkRecords records, and returns the kept headers and bytes.
-func firstBatches(in []byte) (batches []batchHeader, _ []byte) {
+// limitBatchesToChunk truncates fetched batches after chunkRecords records, and returns the kept headers and bytes.
+func limitBatchesToChunk(in []byte) (batches []batchHeader, _ []byte) {
 	const lengthAt, epochAt, magicAt, lastDeltaAt, countAt, headerBytes = 8, 12, 16, 23, 57, 61
 	at, records := 0, 0
 	for len(in)-at >= headerBytes && in[at+magicAt] == 2 {

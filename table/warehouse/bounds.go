@@ -47,10 +47,10 @@ func countNaNs(field arrow.Field, column arrow.Array, counts map[int]int64) {
 	counts[id] += nans
 }
 
-// dropPartialBounds removes a column's bounds from all row groups, unless they cover every value.
+// dropIncompleteColumnBounds removes a column's bounds from all row groups, unless they cover every value.
 // Parquet omits the bound of a long value. It also ignores NaN, which engines sort above all
 // numbers. The result says whether the footer has changed.
-func dropPartialBounds(footer *metadata.FileMetaData, nans map[int]int64) (changed bool) {
+func dropIncompleteColumnBounds(footer *metadata.FileMetaData, nans map[int]int64) (changed bool) {
 	for i := range footer.Schema.NumColumns() {
 		partial := nans[int(footer.Schema.Column(i).SchemaNode().FieldID())] > 0
 		for _, group := range footer.RowGroups {
@@ -76,8 +76,8 @@ func appendFooter(out *buffer, footer *metadata.FileMetaData) error {
 	return err
 }
 
-// doubtfulBounds returns the columns whose bounds an earlier release may have got wrong in a file.
-func (t *Table) doubtfulBounds(schema *iceberg.Schema, f iceberg.DataFile) (ids []int) {
+// columnsWithSuspectBounds returns the columns whose bounds an earlier release may have got wrong in a file.
+func (t *Table) columnsWithSuspectBounds(schema *iceberg.Schema, f iceberg.DataFile) (ids []int) {
 	if name := path.Base(f.FilePath()); !strings.HasPrefix(name, t.namePrefix()) || strings.HasSuffix(name, dataSuffix) {
 		return nil
 	}

@@ -63,9 +63,9 @@ func TestOnlyTheUnsafeBoundsOfAnEarlierReleaseAreRemoved(t *testing.T) {
 		return w.describe(firstDay, name).UpperBoundValues(map[int][]byte{x: doubleBytes(1), s: []byte("a")}).SplitOffsets(rowGroups).Build()
 	}
 	w.must(w.add(
-		file(w.newName(".parquet"), []int64{4}, s),
-		file(w.newName(".parquet"), []int64{4, 50}),
-		file(w.newName(dataSuffix), []int64{4, 50}, x, s),
+		file(w.uniqueFileName(".parquet"), []int64{4}, s),
+		file(w.uniqueFileName(".parquet"), []int64{4, 50}),
+		file(w.uniqueFileName(dataSuffix), []int64{4, 50}, x, s),
 		file("another-engine.parquet", []int64{4, 50}, x, s),
 	))
 	for _, files := range []int{2, 0} {

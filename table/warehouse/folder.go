@@ -57,9 +57,9 @@ func (f *folderCatalog) versions(ctx context.Context) (all []metadataVersion, _ 
 	return all, nil
 }
 
-// listAndRepairHint lists the metadata versions until the version hint names the newest. A paused writer may
+// listVersionsAndRepairHintFile lists the metadata versions until the version hint names the newest. A paused writer may
 // have written an old hint, and a killed writer none.
-func (f *folderCatalog) listAndRepairHint(ctx context.Context) ([]metadataVersion, error) {
+func (f *folderCatalog) listVersionsAndRepairHintFile(ctx context.Context) ([]metadataVersion, error) {
 	key := f.root + "/metadata/version-hint.text"
 	for wrote := ""; ; {
 		all, err := f.versions(ctx)
@@ -87,7 +87,7 @@ func (f *folderCatalog) load(ctx context.Context) (table.Metadata, string, error
 	if err := f.probeConditionalWrites(ctx); err != nil {
 		return nil, "", err
 	}
-	all, err := f.listAndRepairHint(ctx)
+	all, err := f.listVersionsAndRepairHintFile(ctx)
 	if err != nil {
 		return nil, "", err
 	}

@@ -65,7 +65,9 @@ func (w writer) describe(day rules.Day, name string) *iceberg.DataFileBuilder {
 	return b
 }
 
-func (w writer) addRow() error { return w.add(w.describe(firstDay, w.newName(dataSuffix)).Build()) }
+func (w writer) addRow() error {
+	return w.add(w.describe(firstDay, w.uniqueFileName(dataSuffix)).Build())
+}
 
 // upload writes a Parquet file with a row group for each record.
 func (w writer) upload(read func(value []byte) columns.EncodedValue, records ...*kgo.Record) iceberg.DataFile {

@@ -32,7 +32,7 @@ func (t *Table) HasRecord(ctx context.Context, r *kgo.Record) (bool, error) {
 	found := false
 	for _, task := range tasks {
 		task.Residual = nil
-		scan := readable.Scan(table.WithSelectedFields(names...), table.WithMaxConcurrency(1), table.WithArrowBatchSize(batchRows(task.File)))
+		scan := readable.Scan(table.WithSelectedFields(names...), table.WithMaxConcurrency(1), table.WithArrowBatchSize(rowsPerReadBatch(task.File)))
 		_, batches, err := scan.ReadTasks(ctx, []table.FileScanTask{task})
 		if err != nil {
 			return false, err
@@ -42,7 +42,7 @@ func (t *Table) HasRecord(ctx context.Context, r *kgo.Record) (bool, error) {
 				return false, err
 			}
 			for row := range int(batch.NumRows()) {
-				found = found || !slices.ContainsFunc(batch.Columns(), func(c arrow.Array) bool { return !matches(c, row, r) })
+				found = found || !slices.ContainsFunc(batch.Columns(), func(c arrow.Array) bool { return !cellMatchesRecord(c, row, r) })
 			}
 			batch.Release()
 		}
@@ -50,8 +50,8 @@ func (t *Table) HasRecord(ctx context.Context, r *kgo.Record) (bool, error) {
 	return found, ctx.Err()
 }
 
-// matches compares one cell with the record. The column's type tells which field of the record it holds.
-func matches(column arrow.Array, row int, r *kgo.Record) bool {
+// cellMatchesRecord compares one cell with the record. The column's type tells which field of the record it holds.
+func cellMatchesRecord(column arrow.Array, row int, r *kgo.Record) bool {
 	switch c := column.(type) {
 	case *array.Int32:
 		return c.Value(row) == r.Partition

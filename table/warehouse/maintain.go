@@ -149,7 +149,7 @@ func (t *Table) mergeDay(ctx context.Context, readable *table.Table, day rules.D
 	// One call for each file keeps the library from reading ahead.
 	for _, task := range tasks {
 		want, deletes = want+task.File.Count(), deletes || len(task.DeleteFiles)+len(task.EqualityDeleteFiles) > 0
-		_, batches, err := readable.Scan(table.WithMaxConcurrency(1), table.WithArrowBatchSize(batchRows(task.File))).ReadTasks(ctx, []table.FileScanTask{task})
+		_, batches, err := readable.Scan(table.WithMaxConcurrency(1), table.WithArrowBatchSize(rowsPerReadBatch(task.File))).ReadTasks(ctx, []table.FileScanTask{task})
 		if err != nil {
 			return nil, err
 		}
@@ -181,9 +181,9 @@ func (t *Table) mergeDay(ctx context.Context, readable *table.Table, day rules.D
 	return []iceberg.DataFile{output}, err
 }
 
-// batchRows returns how many rows of f to read at once to bound memory use. A row may take megabytes however well it compresses,
+// rowsPerReadBatch returns how many rows of f to read at once to bound memory use. A row may take megabytes however well it compresses,
 // but a row group holds at most about groupBytes.
-func batchRows(f iceberg.DataFile) int {
+func rowsPerReadBatch(f iceberg.DataFile) int {
 	const most, batchesInGroup = 1024, 16
 	if groups := int64(len(f.SplitOffsets())); groups > 1 {
 		return int(min(max(f.Count()/groups/batchesInGroup, 1), most))

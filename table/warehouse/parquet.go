@@ -33,7 +33,7 @@ type DataFile struct {
 
 // NewFile begins a file for batches that have a schema of this table.
 func (t *Table) NewFile(day rules.Day, schema *iceberg.Schema) *DataFile {
-	return &DataFile{Day: day, schema: schema, nans: map[int]int64{}, url: t.Location() + "/data/" + day.String() + "/" + t.newName(dataSuffix)}
+	return &DataFile{Day: day, schema: schema, nans: map[int]int64{}, url: t.Location() + "/data/" + day.String() + "/" + t.uniqueFileName(dataSuffix)}
 }
 
 // Bytes is an upper estimate of the file's memory.
@@ -65,7 +65,7 @@ func (f *DataFile) end() (err error) {
 	if err = f.writer.Close(); err != nil || f.footer != nil {
 		return err
 	}
-	if f.footer, err = f.writer.FileMetadata(); err == nil && dropPartialBounds(f.footer, f.nans) {
+	if f.footer, err = f.writer.FileMetadata(); err == nil && dropIncompleteColumnBounds(f.footer, f.nans) {
 		err = appendFooter(&f.out, f.footer)
 	}
 	return err

@@ -81,7 +81,7 @@ func (r *restCatalog) load(ctx context.Context) (meta table.Metadata, url string
 		}
 		return err
 	})
-	return meta, url, r.explainName(err)
+	return meta, url, r.addTableNameAdvice(err)
 }
 
 func (*restCatalog) earlierMetadataURLs(loaded table.Metadata) (urls []string) {
@@ -104,11 +104,11 @@ func (r *restCatalog) create(ctx context.Context, schema *iceberg.Schema, spec *
 	if errors.Is(err, rest.ErrBadRequest) && r.location == "" {
 		err = fmt.Errorf("%w. A catalog that chooses no location, such as Glue, needs --warehouse", err)
 	}
-	return r.explainName(err)
+	return r.addTableNameAdvice(err)
 }
 
-// explainName adds the remedy for a name that the catalog may have refused.
-func (r *restCatalog) explainName(err error) error {
+// addTableNameAdvice adds the remedy for a name that the catalog may have refused.
+func (r *restCatalog) addTableNameAdvice(err error) error {
 	if r.client != nil && r.loaded == "" && errors.Is(err, rest.ErrBadRequest) {
 		return fmt.Errorf("%w. If the catalog forbids the name %s, choose another with --namespace and --table", err, strings.Join(r.name, "."))
 	}

@@ -80,7 +80,7 @@ func (t *Table) readManifest(ctx context.Context, m iceberg.ManifestFile) (entri
 			e.day, e.byDay = rules.Day(day), true
 		}
 		e.byDay = e.byDay && int(m.PartitionSpecID()) == t.spec.ID()
-		e.doubtful = e.byDay && t.doubtfulBounds(schema, f) != nil
+		e.doubtful = e.byDay && t.columnsWithSuspectBounds(schema, f) != nil
 		entries = append(entries, e)
 	}
 	return entries, nil
@@ -96,8 +96,10 @@ type snapshotChange struct {
 	properties iceberg.Properties // the table properties to set
 }
 
-// newName returns a file name that no other commit has. It begins with the table's id.
-func (t *Table) newName(suffix string) string { return t.namePrefix() + uuid.NewString() + suffix }
+// uniqueFileName returns a file name that no other commit has. It begins with the table's id.
+func (t *Table) uniqueFileName(suffix string) string {
+	return t.namePrefix() + uuid.NewString() + suffix
+}
 
 func (t *Table) namePrefix() string { return t.meta.TableUUID().String()[:8] + "-" }
 
@@ -107,7 +109,7 @@ func (t *Table) commitSnapshot(ctx context.Context, c snapshotChange) error {
 	snapshot := &table.Snapshot{
 		SnapshotID: 1 + rand.Int64N(math.MaxInt64), SequenceNumber: t.meta.LastSequenceNumber() + 1, SchemaID: new(t.Schema().ID),
 		TimestampMs:  max(time.Now().UnixMilli(), t.meta.LastUpdatedMillis()),
-		ManifestList: t.Location() + "/metadata/" + t.newName("-list.avro"),
+		ManifestList: t.Location() + "/metadata/" + t.uniqueFileName("-list.avro"),
 		Summary:      c.summary(t.meta.CurrentSnapshot()),
 	}
 	var ref table.SnapshotRef
@@ -170,7 +172,7 @@ func (t *Table) writeManifest(ctx context.Context, snapshotID int64, c snapshotC
 	if err := w.Close(); err != nil {
 		return nil, err
 	}
-	url := t.Location() + "/metadata/" + t.newName("-m0.avro")
+	url := t.Location() + "/metadata/" + t.uniqueFileName("-m0.avro")
 	own, err := w.ToManifestFile(url, out.Size())
 	if err != nil {
 		return nil, err
@@ -203,7 +205,7 @@ func (t *Table) copyEntries(r reader, from iceberg.ManifestFile, to *iceberg.Man
 		if err != nil {
 			return err
 		}
-		if ids := t.doubtfulBounds(schema, e.DataFile()); ids != nil {
+		if ids := t.columnsWithSuspectBounds(schema, e.DataFile()); ids != nil {
 			f, err := t.withCorrectedStats(e.DataFile(), nil, ids)
 			if err != nil {
 				return err

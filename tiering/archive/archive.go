@@ -209,7 +209,7 @@ func (a *Archiver) Start() {
 	a.done.Go(a.schedule)
 	a.done.Go(func() { a.health.run(a.ctx) })
 	if a.health.guard != nil {
-		a.done.Go(func() { a.health.pollGuard(a.ctx) })
+		a.done.Go(func() { a.health.pollStoreHangsAndTraits(a.ctx) })
 		a.done.Go(func() { a.health.inspectStore(a.ctx) })
 	}
 	for range a.cfg.Workers {
@@ -251,7 +251,7 @@ func (a *Archiver) ExpediteUpload(tp cluster.TopicPartition, below cluster.Offse
 	a.Wake(tp)
 }
 
-func (a *Archiver) urgentBelow(tp cluster.TopicPartition) cluster.Offset {
+func (a *Archiver) expeditedUploadEndOffset(tp cluster.TopicPartition) cluster.Offset {
 	stored, _ := a.urgent.Load(tp)
 	below, _ := stored.(cluster.Offset)
 	return below
@@ -264,7 +264,7 @@ const (
 	rechecksMax       = 9
 )
 
-func (a *Archiver) recheckSoon(t *partitionTask) {
+func (a *Archiver) scheduleReplicationRecheck(t *partitionTask) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.closed || t.recheck != nil || t.rechecks >= rechecksMax {
@@ -329,7 +329,7 @@ func (a *Archiver) checkPartition(tp cluster.TopicPartition, eager bool) time.Ti
 		return due.Never
 	case r.CheckWritable() != nil:
 		a.dropTask(tp)
-	case !a.hasWork(r):
+	case !a.hasPendingUploads(r):
 		return due.Never
 	default:
 		if eager {
@@ -360,13 +360,13 @@ func (a *Archiver) cancelBackoff(tp cluster.TopicPartition) {
 	a.mu.Unlock()
 }
 
-func (a *Archiver) hasWork(r Replica) bool {
+func (a *Archiver) hasPendingUploads(r Replica) bool {
 	s := r.Settings()
 	if !s.Tiered || s.TierCopyDisabled {
 		return false
 	}
 	now := a.uploadStateOf(r)
-	return len(now.archivable) > 0 || now.importDue()
+	return len(now.archivable) > 0 || now.needsLogImport()
 }
 
 // runWorker takes queued partitions one at a time and uploads their segments.

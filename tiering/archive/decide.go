@@ -51,7 +51,7 @@ func nextAction(s uploadState) uploadAction {
 		return actionNone
 	}
 	switch {
-	case !s.importDue():
+	case !s.needsLogImport():
 	case s.logStart > s.summary.LogStart:
 		return actionSetLogStart
 	case s.hasWholeLog():
@@ -70,16 +70,16 @@ func nextAction(s uploadState) uploadAction {
 	for _, segment := range s.archivable[1:] {
 		later += segment.Bytes
 	}
-	if first.Base >= s.urgentBelow && (s.expired(first, later) || s.delaysUpload(first, later)) {
+	if first.Base >= s.urgentBelow && (s.isPastRetention(first, later) || s.delaysUpload(first, later)) {
 		return actionNone
 	}
 	return actionUpload
 }
 
-// importDue reports whether the leader must begin an import, which replaces all remote objects with its
+// needsLogImport reports whether the leader must begin an import, which replaces all remote objects with its
 // local log (A8). The controller requests an import when it tiers a compacted topic. If the topic was
 // compacted only in the past, the leader must detect that from its log.
-func (s uploadState) importDue() bool {
+func (s uploadState) needsLogImport() bool {
 	sum := s.summary
 	end := max(sum.RemoteEnd, sum.LogStart, s.logStart)
 	switch {
@@ -124,9 +124,9 @@ func (s uploadState) delaysUpload(segment locallog.SegmentInfo, later int64) boo
 	return s.now.Sub(written) < min(lag, s.settings.LocalRetentionTime)
 }
 
-// expired reports whether the topic's total retention would delete this segment and all earlier ones. later
+// isPastRetention reports whether the topic's total retention would delete this segment and all earlier ones. later
 // is the size of the log after the segment.
-func (s uploadState) expired(segment locallog.SegmentInfo, later int64) bool {
+func (s uploadState) isPastRetention(segment locallog.SegmentInfo, later int64) bool {
 	if !s.settings.CleanupPolicy.Delete() {
 		return false
 	}

@@ -38,8 +38,8 @@ func (h *storeHealth) inspectStore(ctx context.Context) {
 	}
 }
 
-// pollGuard copies the hangs and traits that objstore.Guard observes into the status and the log.
-func (h *storeHealth) pollGuard(ctx context.Context) {
+// pollStoreHangsAndTraits copies the hangs and traits that objstore.Guard observes into the status and the log.
+func (h *storeHealth) pollStoreHangsAndTraits(ctx context.Context) {
 	var (
 		failures int64
 		doubted  time.Time

@@ -44,7 +44,7 @@ func (p *uploadPipeline) run(ctx context.Context, first locallog.SegmentInfo) er
 	defer func() {
 		cancel()
 		for len(p.attempts) > 0 {
-			p.keepIntent(ctx, p.awaitOldest())
+			p.keepIntentForRetry(ctx, p.awaitOldest())
 		}
 	}()
 	layout, err := p.a.cfg.Ownership.Check(ctx)
@@ -97,16 +97,16 @@ func (p *uploadPipeline) startDueUploads(ctx context.Context) {
 		if s.summary.RemoteEnd > from || p.importing && from >= s.summary.ImportEnd || nextAction(s) != actionUpload {
 			return
 		}
-		segment, found, _ := firstWithBatches(p.r, s.archivable, from)
-		if !found || len(p.attempts) > 0 && !(p.hasRoom(segment.Bytes) && a.acquireUploadSlot(len(p.attempts))) {
+		segment, found, _ := firstSegmentWithBatches(p.r, s.archivable, from)
+		if !found || len(p.attempts) > 0 && !(p.canStartParallelUpload(segment.Bytes) && a.acquireUploadSlot(len(p.attempts))) {
 			return
 		}
 		p.startUpload(ctx, layout, segment)
 	}
 }
 
-// hasRoom reports whether one more parallel upload of this size adds throughput and meets the deadline.
-func (p *uploadPipeline) hasRoom(bytes int64) bool {
+// canStartParallelUpload reports whether one more parallel upload of this size adds throughput and meets the deadline.
+func (p *uploadPipeline) canStartParallelUpload(bytes int64) bool {
 	useful := len(p.attempts) < 2 || p.a.cfg.AllowsOverlap() && p.bytes < inFlightBytesTarget
 	return useful && float64(p.bytes+bytes) <= p.budget
 }
@@ -115,7 +115,7 @@ func (p *uploadPipeline) hasRoom(bytes int64) bool {
 func (p *uploadPipeline) startUpload(ctx context.Context, layout manifest.Layout, segment locallog.SegmentInfo) {
 	p.bytes += segment.Bytes
 	f := &uploadAttempt{
-		in: p.intentFor(ctx, layout, p.nextOffset(), segment.Next), segment: segment, imported: p.importing,
+		in: p.reuseOrCreateIntent(ctx, layout, p.nextOffset(), segment.Next), segment: segment, imported: p.importing,
 		deadline: p.t.timeout.Scale(p.a.cfg.UploadDeadline), began: time.Now(), bytesInFlight: p.bytes,
 		admitted: make(chan struct{}), done: make(chan struct{}), published: make(chan struct{}),
 	}
@@ -132,9 +132,9 @@ func (p *uploadPipeline) startUpload(ctx context.Context, layout manifest.Layout
 	}()
 }
 
-// intentFor returns the intent that an earlier attempt left for these offsets, or a new
+// reuseOrCreateIntent returns the intent that an earlier attempt left for these offsets, or a new
 // one. It abandons the other intents that start before end.
-func (p *uploadPipeline) intentFor(ctx context.Context, layout manifest.Layout, base, end cluster.Offset) *uploadIntent {
+func (p *uploadPipeline) reuseOrCreateIntent(ctx context.Context, layout manifest.Layout, base, end cluster.Offset) *uploadIntent {
 	in := &uploadIntent{epoch: p.epoch, created: p.a.cfg.Now(), span: request.SegmentSpan{
 		ID: cluster.NewSegmentID(), Base: base, End: end, LeaderEpoch: p.epoch, Location: layout.Location,
 	}}
@@ -170,9 +170,9 @@ func (p *uploadPipeline) awaitOldest() *uploadAttempt {
 	return f
 }
 
-// keepIntent remembers the catalog entry of an unpublished upload. The next attempt then reuses its key,
+// keepIntentForRetry remembers the catalog entry of an unpublished upload. The next attempt then reuses its key,
 // and finds the object if it was stored after all.
-func (p *uploadPipeline) keepIntent(ctx context.Context, f *uploadAttempt) {
+func (p *uploadPipeline) keepIntentForRetry(ctx context.Context, f *uploadAttempt) {
 	switch {
 	case f.intentUnusable:
 		p.a.abandonIntents(ctx, p.t.tp, f.in)
@@ -198,7 +198,7 @@ func (p *uploadPipeline) publish(ctx context.Context) error {
 	}
 	if err := p.a.submit(ctx, req); err != nil {
 		first := p.attempts[0]
-		first.intentUnusable = !retriableOutcome(err)
+		first.intentUnusable = !isRetriableSubmitError(err)
 		return fmt.Errorf("publish %q: %w", first.in.span.Key, err)
 	}
 	for range ready {

@@ -19,9 +19,9 @@ type stallDetector struct {
 	since time.Time
 }
 
-// decidedPart returns the part of the next segment below the last stable offset, if its upload is urgent
+// stablePrefixIfStalled returns the part of the next segment below the last stable offset, if its upload is urgent
 // and that offset is stuck. It is used when no whole segment is ready for upload.
-func (w *stallDetector) decidedPart(s uploadState, st partition.Status) []locallog.SegmentInfo {
+func (w *stallDetector) stablePrefixIfStalled(s uploadState, st partition.Status) []locallog.SegmentInfo {
 	from, end := max(s.summary.RemoteEnd, st.LogStartOffset), st.LastStableOffset
 	if w.at != end || s.now.Before(w.since) {
 		*w = stallDetector{at: end, since: s.now}

@@ -24,12 +24,12 @@ func TestDecidedPartOfASegment(t *testing.T) {
 		var w stallDetector
 		s := uploadState{now: time.Unix(1, 0), urgentBelow: 10}
 		st := partition.Status{LastStableOffset: 6, FlushedOffset: 10, Segments: []locallog.SegmentInfo{{Next: 10, Sealed: true}, {Base: 10, Next: 10}}}
-		require.Empty(t, w.decidedPart(s, st))
+		require.Empty(t, w.stablePrefixIfStalled(s, st))
 		s.now = s.now.Add(stallTime)
 		if change(&s, &st); name == "" {
-			require.Equal(t, []locallog.SegmentInfo{{Next: 6, Sealed: true}}, w.decidedPart(s, st))
+			require.Equal(t, []locallog.SegmentInfo{{Next: 6, Sealed: true}}, w.stablePrefixIfStalled(s, st))
 		} else {
-			require.Empty(t, w.decidedPart(s, st), name)
+			require.Empty(t, w.stablePrefixIfStalled(s, st), name)
 		}
 	}
 }

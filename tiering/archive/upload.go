@@ -58,8 +58,8 @@ func (a *Archiver) archivePartition(ctx context.Context, t *partitionTask) (more
 	if len(s.archivable) > 0 {
 		s.tailBytes = tailBytes(r, s.archivable[len(s.archivable)-1].Next)
 	} else if st := r.Status(); st.Leading && st.PendingSegments > 0 {
-		a.recheckSoon(t)
-		s.archivable = t.stall.decidedPart(s, st)
+		a.scheduleReplicationRecheck(t)
+		s.archivable = t.stall.stablePrefixIfStalled(s, st)
 	}
 	if planted.On(planted.PublishUnderOldEpoch) {
 		if r.Status().Leading {
@@ -84,7 +84,7 @@ func (a *Archiver) archivePartition(ctx context.Context, t *partitionTask) (more
 		if err := a.cfg.Permit(); err != nil {
 			return false, fmt.Errorf("%w: %w", errUploadNotPermitted, err)
 		}
-		segment, found, err := firstWithBatches(r, s.archivable, s.summary.RemoteEnd)
+		segment, found, err := firstSegmentWithBatches(r, s.archivable, s.summary.RemoteEnd)
 		if !found {
 			return false, err
 		}
@@ -109,7 +109,7 @@ func (a *Archiver) uploadStateOf(r Replica) uploadState {
 	s := uploadState{now: a.cfg.Now(), settings: r.Settings(), localStart: r.LocalLogStartOffset(), logStart: r.LogStartOffset()}
 	s.compactedBelow, s.tombstonesBelow = r.CompactedBelow(), r.CompactedTombstonesBelow()
 	s.summary, _ = a.cfg.Catalog.Summary(r.TopicPartition())
-	s.urgentBelow = a.urgentBelow(r.TopicPartition())
+	s.urgentBelow = a.expeditedUploadEndOffset(r.TopicPartition())
 	s.archivable, s.epoch = r.Archivable(s.summary.RemoteEnd)
 	epoch, leads := r.Leading()
 	if s.leading = leads; epoch != s.epoch { // leadership changed between the two reads
@@ -261,8 +261,8 @@ func awaitClosed(ctx context.Context, c <-chan struct{}) error {
 	return ctx.Err()
 }
 
-// retriableOutcome tells whether the same command may be sent again.
-func retriableOutcome(err error) bool {
+// isRetriableSubmitError tells whether the same command may be sent again.
+func isRetriableSubmitError(err error) bool {
 	return errors.Is(err, request.ErrOutcomeUnknown) || errors.Is(err, request.ErrNotController) ||
 		errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)
 }
@@ -297,7 +297,7 @@ func (a *Archiver) abandonIntents(ctx context.Context, tp cluster.TopicPartition
 // buildObject makes the object. It takes only KeyScratch and Imported from form.
 func (a *Archiver) buildObject(ctx context.Context, r Replica, view *locallog.SealedView, in *uploadIntent, form segmentobject.Source) (*segmentobject.Object, error) {
 	file := view.Handle.File()
-	position, err := positionOf(file, view.Bytes, max(in.span.Base, view.Base))
+	position, err := batchPositionAtOffset(file, view.Bytes, max(in.span.Base, view.Base))
 	if err != nil {
 		return nil, err
 	}
@@ -328,9 +328,9 @@ func (a *Archiver) buildObject(ctx context.Context, r Replica, view *locallog.Se
 // errNoBatch means that a segment's batches end before an offset.
 var errNoBatch = fmt.Errorf("%w: the segment has no more batches", ErrGap)
 
-// firstWithBatches returns the first segment with a batch at or after an offset. The
+// firstSegmentWithBatches returns the first segment with a batch at or after an offset. The
 // segments before it were emptied by compaction, and join its object.
-func firstWithBatches(r Replica, offered []locallog.SegmentInfo, from cluster.Offset) (_ locallog.SegmentInfo, found bool, _ error) {
+func firstSegmentWithBatches(r Replica, offered []locallog.SegmentInfo, from cluster.Offset) (_ locallog.SegmentInfo, found bool, _ error) {
 	for _, segment := range offered {
 		if segment.Base >= from {
 			if segment.Bytes > 0 {
@@ -342,7 +342,7 @@ func firstWithBatches(r Replica, offered []locallog.SegmentInfo, from cluster.Of
 		if err != nil {
 			return segment, false, err
 		}
-		_, err = positionOf(view.Handle.File(), view.Bytes, from)
+		_, err = batchPositionAtOffset(view.Handle.File(), view.Bytes, from)
 		if view.Release(); !errors.Is(err, errNoBatch) {
 			return segment, true, nil // the upload reports any other error
 		}
@@ -350,8 +350,8 @@ func firstWithBatches(r Replica, offered []locallog.SegmentInfo, from cluster.Of
 	return locallog.SegmentInfo{}, false, nil
 }
 
-// positionOf returns the position of the first batch at or after an offset, which must not lie inside a batch (A2).
-func positionOf(file io.ReaderAt, size int64, base cluster.Offset) (int64, error) {
+// batchPositionAtOffset returns the position of the first batch at or after an offset, which must not lie inside a batch (A2).
+func batchPositionAtOffset(file io.ReaderAt, size int64, base cluster.Offset) (int64, error) {
 	var header [recordbatch.HeaderBytes]byte
 	for position := int64(0); position+recordbatch.HeaderBytes <= size; {
 		if n, err := file.ReadAt(header[:], position); n < len(header) {

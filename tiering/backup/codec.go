@@ -14,18 +14,18 @@ import (
 const (
 	magic         = "SLBK"
 	formatVersion = 1
-	// queuesVersion is the format version of an Offsets with share group queues. A release
+	// shareGroupFormatVersion is the format version of an Offsets with share group queues. A release
 	// that would ignore them, and so skip their records, refuses the object.
-	queuesVersion = 2
-	headerBytes   = len(magic) + 1
-	checksumBytes = 4
+	shareGroupFormatVersion = 2
+	headerBytes             = len(magic) + 1
+	checksumBytes           = 4
 )
 
 // Encode returns the object that holds a Snapshot or an Offsets.
 func Encode[T Snapshot | Offsets](content *T) ([]byte, error) {
 	version := byte(formatVersion)
 	if o, ok := any(content).(*Offsets); ok && len(o.Queues) > 0 {
-		version = queuesVersion
+		version = shareGroupFormatVersion
 	}
 	out := bytes.NewBuffer(append([]byte(magic), version))
 	packed := gzip.NewWriter(out)
@@ -46,8 +46,8 @@ func Decode[T Snapshot | Offsets](key string, b []byte) (*T, error) {
 		return nil, &manifest.CorruptError{Key: key, Reason: "not a backup object"}
 	case objstore.CRC32C(b[:end]) != binary.BigEndian.Uint32(b[end:]):
 		return nil, &manifest.CorruptError{Key: key, Position: end, Reason: "the checksum does not match"}
-	case b[len(magic)] != formatVersion && b[len(magic)] != queuesVersion:
-		return nil, fmt.Errorf("%q has format %d, this release knows %d: %w", key, b[len(magic)], queuesVersion, manifest.ErrVersion)
+	case b[len(magic)] != formatVersion && b[len(magic)] != shareGroupFormatVersion:
+		return nil, fmt.Errorf("%q has format %d, this release knows %d: %w", key, b[len(magic)], shareGroupFormatVersion, manifest.ErrVersion)
 	}
 	content := new(T)
 	packed, err := gzip.NewReader(bytes.NewReader(b[headerBytes:end]))

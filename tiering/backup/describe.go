@@ -67,8 +67,8 @@ func topicOf(t *image.Topic, inherited map[string]string) Topic {
 	return saved
 }
 
-// offsetsOf reads a partition of the offsets topic. CreatedMs stays 0.
-func (k *Writer) offsetsOf(partition int32) (*Offsets, error) {
+// readGroupOffsets reads a partition of the offsets topic. CreatedMs stays 0.
+func (k *Writer) readGroupOffsets(partition int32) (*Offsets, error) {
 	all := &Offsets{}
 	if err := k.cfg.Queues(partition, func(q group.StoredQueue) { all.Queues = append(all.Queues, queueOf(q)) }); err != nil {
 		return all, err

@@ -153,7 +153,7 @@ func (run *flushRun) plan(k *Writer, only string) error {
 		return fmt.Errorf("there is no topic %q to flush; see `strandline topic list`", only)
 	}
 	for t := range img.Topics() {
-		why := whyNeverUploads(config.EffectiveTopic(k.configLayers(img, t)))
+		why := uploadsDisabledReason(config.EffectiveTopic(k.configLayers(img, t)))
 		switch {
 		case t.Name == k.cfg.OffsetsTopic:
 			for i := range t.Partitions {
@@ -182,7 +182,7 @@ func (it FlushItem) locate(img *image.Image, offsetsTopic string) (FlushGap, clu
 	if t, p, ok := img.Partition(tp); ok {
 		return FlushGap{Topic: t.Name, Partition: tp.Partition}, p.Leader
 	}
-	return FlushGap{}, snapshotWriter(img)
+	return FlushGap{}, snapshotWriterBroker(img)
 }
 
 // advanceOnBrokers sends each open item to its broker, in parallel, and returns the updated items.

@@ -71,7 +71,7 @@ func (k *Writer) AdvanceFlush(ctx context.Context, items []FlushItem) []FlushIte
 				err = k.save(ctx, it.Series, on)
 				it.Done = err == nil
 			default:
-				err = k.advanceRecords(it)
+				err = k.advancePartitionFlush(it)
 			}
 			if err != nil {
 				it.Why = err.Error()
@@ -83,7 +83,7 @@ func (k *Writer) AdvanceFlush(ctx context.Context, items []FlushItem) []FlushIte
 	return items
 }
 
-func (k *Writer) advanceRecords(it *FlushItem) error {
+func (k *Writer) advancePartitionFlush(it *FlushItem) error {
 	r, ok := k.cfg.Replica(it.Partition)
 	if !ok {
 		return errNotWriter
@@ -102,7 +102,7 @@ func (k *Writer) advanceRecords(it *FlushItem) error {
 		it.Sealed, it.Start, it.End, it.Generation = true, sum.LogStart, s.LogEndOffset, sum.Generation
 	}
 	it.End = min(it.End, s.LogEndOffset) // a new leader may lack records that were not committed
-	if n := len(s.Segments); n > 0 && max(s.Segments[n-1].Base, savedEnd(&s)) < it.End {
+	if n := len(s.Segments); n > 0 && max(s.Segments[n-1].Base, uploadedEndOffset(&s)) < it.End {
 		if err := r.Roll(); err != nil {
 			return err
 		}
@@ -112,17 +112,17 @@ func (k *Writer) advanceRecords(it *FlushItem) error {
 	held := false
 	for _, segment := range s.Segments {
 		switch {
-		case segment.Next <= savedEnd(&s) || segment.Base >= it.End || savedEnd(&s) >= it.End:
+		case segment.Next <= uploadedEndOffset(&s) || segment.Base >= it.End || uploadedEndOffset(&s) >= it.End:
 		case s.OpenTxns > 0 && segment.Next > s.OldestTxn.First:
 			held = true
 		default:
 			it.Bytes += segment.Bytes
 		}
 	}
-	if savedEnd(&s) < it.End {
+	if uploadedEndOffset(&s) < it.End {
 		k.cfg.ExpediteUpload(it.Partition, it.End)
 	}
-	if it.Bytes > 0 || !held && savedEnd(&s) < it.End {
+	if it.Bytes > 0 || !held && uploadedEndOffset(&s) < it.End {
 		it.Why = k.cfg.UploadError(it.Partition)
 		return nil
 	}
@@ -135,7 +135,7 @@ func (k *Writer) advanceRecords(it *FlushItem) error {
 		return damage
 	}
 	if it.Done, it.Held = !held, held; held {
-		it.Why = fmt.Sprintf("an open transaction at offset %d holds back the records from offset %d on; see `strandline txn list`", s.OldestTxn.First, savedEnd(&s))
+		it.Why = fmt.Sprintf("an open transaction at offset %d holds back the records from offset %d on; see `strandline txn list`", s.OldestTxn.First, uploadedEndOffset(&s))
 	}
 	return nil
 }

@@ -20,8 +20,8 @@ const (
 // WhyLagUnbounded returns why remote.copy.max.lag.ms does not apply to a topic, or "".
 func WhyLagUnbounded(s config.Topic) string {
 	switch {
-	case whyNeverUploads(s) != "":
-		return whyNeverUploads(s)
+	case uploadsDisabledReason(s) != "":
+		return uploadsDisabledReason(s)
 	case s.TierCopyLag != 0 && s.TierCopyLagBytes != 0:
 		return "remote.copy.lag.ms and .bytes delay its uploads"
 	case s.TierCopyMaxLag == config.Forever:
@@ -30,7 +30,7 @@ func WhyLagUnbounded(s config.Topic) string {
 	return ""
 }
 
-func whyNeverUploads(s config.Topic) string {
+func uploadsDisabledReason(s config.Topic) string {
 	switch {
 	case !s.Tiered:
 		return "it is not tiered (remote.storage.enable)"
@@ -48,8 +48,10 @@ type UnsavedRecords struct {
 	Since time.Time
 }
 
-// savedEnd returns the offset below which every record has been uploaded or deleted.
-func savedEnd(s *partition.Status) cluster.Offset { return max(s.RemoteEndOffset, s.LogStartOffset) }
+// uploadedEndOffset returns the offset below which every record has been uploaded or deleted.
+func uploadedEndOffset(s *partition.Status) cluster.Offset {
+	return max(s.RemoteEndOffset, s.LogStartOffset)
+}
 
 // UnsavedRecords returns the records of a partition that would be lost if all disks were lost now.
 func (k *Writer) UnsavedRecords(s *partition.Status) UnsavedRecords {
@@ -63,7 +65,7 @@ func (k *Writer) UnsavedRecords(s *partition.Status) UnsavedRecords {
 // unsavedRecordsOf describes a partition's records that are not uploaded yet. Since is never before
 // topicCreated, because after a restart a segment's age comes from a producer's timestamp.
 func unsavedRecordsOf(s *partition.Status, topicCreated time.Time) UnsavedRecords {
-	from := savedEnd(s)
+	from := uploadedEndOffset(s)
 	for _, segment := range s.Segments {
 		if segment.Next > from && s.LastStableOffset > from {
 			e := UnsavedRecords{Records: int64(s.LastStableOffset - from), Since: segment.Created}
@@ -82,7 +84,7 @@ func (k *Writer) SealDeadline(s *partition.Status, settings config.Topic) time.T
 	if e.Records == 0 || WhyLagUnbounded(settings) != "" {
 		return time.Time{}
 	}
-	return (&leadership{lag: settings.TierCopyMaxLag}).uploadDueAt(savedEnd(s), e.Since)
+	return (&leadership{lag: settings.TierCopyMaxLag}).uploadDueAt(uploadedEndOffset(s), e.Since)
 }
 
 // leadership is what a leader remembers of a partition in one leader epoch.
@@ -135,14 +137,14 @@ func (k *Writer) sealIfDue(r Replica, epoch cluster.LeaderEpoch, lag time.Durati
 	if e.Records == 0 {
 		return due.Never
 	}
-	at := t.uploadDueAt(savedEnd(&s), e.Since)
+	at := t.uploadDueAt(uploadedEndOffset(&s), e.Since)
 	switch {
 	case now.Before(at):
 	case s.PendingSegments == 0:
 		_ = r.Roll() // the partition reports a failed disk, and the next round tries again
 	case s.PendingSegments > s.HeldSegments:
 		// No further segment is sealed, or an outage of the store would leave thousands.
-		k.cfg.ExpediteUpload(tp, savedEnd(&s)+1)
+		k.cfg.ExpediteUpload(tp, uploadedEndOffset(&s)+1)
 	}
 	return at
 }

@@ -54,7 +54,7 @@ func Read(ctx context.Context, store objstore.Store, l manifest.Layout) ([]Backu
 	}
 	var all []Backup
 	for _, generation := range slices.Backward(slices.Sorted(maps.Keys(names))) {
-		b, err := readGeneration(ctx, store, l, names[generation])
+		b, err := readBackupOfOwner(ctx, store, l, names[generation])
 		if err != nil {
 			return nil, err
 		}
@@ -76,16 +76,16 @@ func LastWriter(ctx context.Context, store objstore.Store, l manifest.Layout) (l
 	return location.Owner{}, err
 }
 
-func readGeneration(ctx context.Context, store objstore.Store, l manifest.Layout, names map[Series][]ObjectName) (b Backup, _ error) {
+func readBackupOfOwner(ctx context.Context, store objstore.Store, l manifest.Layout, names map[Series][]ObjectName) (b Backup, _ error) {
 	offsets, damaged := make([]*Offsets, len(names)), make([][]DamagedObject, len(names))
 	reads, ctx := errgroup.WithContext(ctx)
 	reads.SetLimit(concurrentReadsMax)
 	for i, series := range slices.Sorted(maps.Keys(names)) {
 		reads.Go(func() (err error) {
 			if series == SnapshotSeries {
-				b.Snapshot, damaged[i], err = lastIntact[Snapshot](ctx, store, l, names[series])
+				b.Snapshot, damaged[i], err = readNewestIntactObject[Snapshot](ctx, store, l, names[series])
 			} else {
-				offsets[i], damaged[i], err = lastIntact[Offsets](ctx, store, l, names[series])
+				offsets[i], damaged[i], err = readNewestIntactObject[Offsets](ctx, store, l, names[series])
 			}
 			return err
 		})
@@ -95,8 +95,8 @@ func readGeneration(ctx context.Context, store objstore.Store, l manifest.Layout
 	return b, err
 }
 
-// lastIntact returns the newest intact object of a series, and the damaged objects after it (B1).
-func lastIntact[T Snapshot | Offsets](ctx context.Context, store objstore.Store, l manifest.Layout, series []ObjectName) (content *T, damaged []DamagedObject, _ error) {
+// readNewestIntactObject returns the newest intact object of a series, and the damaged objects after it (B1).
+func readNewestIntactObject[T Snapshot | Offsets](ctx context.Context, store objstore.Store, l manifest.Layout, series []ObjectName) (content *T, damaged []DamagedObject, _ error) {
 	for _, n := range slices.Backward(series) {
 		data, err := objstore.ReadAll(ctx, store, n.Key(l), objectBytesMax)
 		if err == nil {

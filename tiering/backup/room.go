@@ -13,17 +13,17 @@ const freeableBytesMin = 1 << 20
 // FlushFullDisks asks the leaders to upload the records of this broker's replicas on full disks. A replica
 // can free space only by deleting uploaded records, and only the leader uploads.
 func (f *Flusher) FlushFullDisks(ctx context.Context) {
-	if items := unsavedItems(f.OnFullDisks()); len(items) > 0 {
+	if items := flushItemsForUnsavedRecords(f.OnFullDisks()); len(items) > 0 {
 		f.advanceOnBrokers(ctx, f.Writer.cfg.Image(), items)
 	}
 }
 
-// unsavedItems returns a flush item for each tiered replica with records that are not uploaded. Each item ends at the replica's
+// flushItemsForUnsavedRecords returns a flush item for each tiered replica with records that are not uploaded. Each item ends at the replica's
 // own end offset, so repeating the request does not make the leader seal more segments.
-func unsavedItems(replicas []partition.Status) (items []FlushItem) {
+func flushItemsForUnsavedRecords(replicas []partition.Status) (items []FlushItem) {
 	var bytes int64
 	for i := range replicas {
-		if s := &replicas[i]; s.Tiered && savedEnd(s) < s.LogEndOffset {
+		if s := &replicas[i]; s.Tiered && uploadedEndOffset(s) < s.LogEndOffset {
 			items = append(items, FlushItem{Partition: s.Partition, Sealed: true, End: s.LogEndOffset})
 			bytes += s.LocalBytes
 		}

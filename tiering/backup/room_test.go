@@ -12,6 +12,6 @@ func TestFullDiskAsksForUploadsThatFreeEnough(t *testing.T) {
 	half := partition.Status{Tiered: true, RemoteEndOffset: 3, LogEndOffset: 7, LocalBytes: freeableBytesMin / 2}
 	untiered, saved := half, half
 	untiered.Tiered, saved.RemoteEndOffset = false, 9
-	require.Empty(t, unsavedItems([]partition.Status{half, untiered, saved}))
-	require.Equal(t, []FlushItem{{Sealed: true, End: 7}, {Sealed: true, End: 7}}, unsavedItems([]partition.Status{half, untiered, saved, half}))
+	require.Empty(t, flushItemsForUnsavedRecords([]partition.Status{half, untiered, saved}))
+	require.Equal(t, []FlushItem{{Sealed: true, End: 7}, {Sealed: true, End: 7}}, flushItemsForUnsavedRecords([]partition.Status{half, untiered, saved, half}))
 }

@@ -96,8 +96,8 @@ type seriesState struct {
 	err          error
 }
 
-// snapshotWriter returns the broker that writes metadata snapshots. The controller is not used, as it may have no object store.
-func snapshotWriter(img *image.Image) cluster.BrokerID {
+// snapshotWriterBroker returns the broker that writes metadata snapshots. The controller is not used, as it may have no object store.
+func snapshotWriterBroker(img *image.Image) cluster.BrokerID {
 	writer := cluster.NoBroker
 	for _, b := range img.Brokers() {
 		if b.Active() && (writer == cluster.NoBroker || b.ID < writer) {
@@ -111,7 +111,7 @@ func snapshotWriter(img *image.Image) cluster.BrokerID {
 func (k *Writer) writerPositionOf(id Series) (writerPosition, bool) {
 	img := k.cfg.Image()
 	if id == SnapshotSeries {
-		return writerPosition{position: img.Index()}, snapshotWriter(img) == k.self()
+		return writerPosition{position: img.Index()}, snapshotWriterBroker(img) == k.self()
 	}
 	t, ok := img.Topic(k.cfg.OffsetsTopic)
 	if !ok || int(id) >= len(t.Partitions) || t.Partitions[id].Leader != k.self() {
@@ -132,7 +132,7 @@ func (k *Writer) readContent(id Series, s *seriesState) (seriesContent, error) {
 		c.access = snapshot.Access
 		return c, nil
 	}
-	o, err := k.offsetsOf(int32(id))
+	o, err := k.readGroupOffsets(int32(id))
 	return contentOf(o, &o.CreatedMs, len(o.Groups)+len(o.Queues) == 0), err
 }
 
@@ -180,9 +180,9 @@ func (k *Writer) saveFirstSnapshot(ctx context.Context) {
 	}
 }
 
-// saveNewQueues backs up newly created or reset share partitions, and changed group configs, without waiting for the periodic
+// saveNewShareGroupState backs up newly created or reset share partitions, and changed group configs, without waiting for the periodic
 // save. If a recovery lacked those share partitions, their groups would skip records.
-func (k *Writer) saveNewQueues(ctx context.Context) {
+func (k *Writer) saveNewShareGroupState(ctx context.Context) {
 	due, failures := map[Series]saveTrigger{}, 0
 	var pause <-chan time.Time
 	for {
@@ -247,7 +247,7 @@ func (k *Writer) save(ctx context.Context, id Series, on saveTrigger) error {
 		return ctx.Err()
 	}
 	began := k.cfg.Now()
-	err := k.updateSeries(ctx, id, s, on)
+	err := k.updateBackupObject(ctx, id, s, on)
 	if err != nil {
 		s.known = false // a failed put may have been carried out
 	}
@@ -267,7 +267,7 @@ func (k *Writer) save(ctx context.Context, id Series, on saveTrigger) error {
 	return err
 }
 
-func (k *Writer) updateSeries(ctx context.Context, id Series, s *seriesState, on saveTrigger) error {
+func (k *Writer) updateBackupObject(ctx context.Context, id Series, s *seriesState, on saveTrigger) error {
 	at, writes := k.writerPositionOf(id)
 	switch {
 	case !writes:
@@ -295,7 +295,7 @@ func (k *Writer) updateSeries(ctx context.Context, id Series, s *seriesState, on
 func (k *Writer) writeIfChanged(ctx context.Context, layout manifest.Layout, id Series, s *seriesState, on saveTrigger) error {
 	first := ObjectName{Generation: k.cfg.Ownership.Generation(), Series: id}
 	if !s.known {
-		if err := k.loadSeries(ctx, layout, first, s); err != nil {
+		if err := k.loadStoredBackupVersions(ctx, layout, first, s); err != nil {
 			return err
 		}
 	}
@@ -336,7 +336,7 @@ func (k *Writer) writeIfChanged(ctx context.Context, layout manifest.Layout, id 
 	}
 	s.known, s.sum, s.access = true, c.sum, c.access
 	s.names = append(slices.DeleteFunc(s.names, func(n ObjectName) bool { return n.Epoch != name.Epoch }), name)
-	k.prune(ctx, layout, s)
+	k.deleteOldBackupVersions(ctx, layout, s)
 	return nil
 }
 
@@ -349,8 +349,8 @@ func (n ObjectName) next(position uint64) ObjectName {
 	return n
 }
 
-// prune deletes old objects. After a failure, the next write tries again.
-func (k *Writer) prune(ctx context.Context, layout manifest.Layout, s *seriesState) {
+// deleteOldBackupVersions deletes old objects. After a failure, the next write tries again.
+func (k *Writer) deleteOldBackupVersions(ctx context.Context, layout manifest.Layout, s *seriesState) {
 	var keys []string
 	for _, n := range s.names[:max(0, len(s.names)-versionsKept)] {
 		keys = append(keys, n.Key(layout))
@@ -360,8 +360,8 @@ func (k *Writer) prune(ctx context.Context, layout manifest.Layout, s *seriesSta
 	}
 }
 
-// loadSeries lists the versions of a backup object and reads the newest. A damaged version never counts as up to date.
-func (k *Writer) loadSeries(ctx context.Context, layout manifest.Layout, first ObjectName, s *seriesState) error {
+// loadStoredBackupVersions lists the versions of a backup object and reads the newest. A damaged version never counts as up to date.
+func (k *Writer) loadStoredBackupVersions(ctx context.Context, layout manifest.Layout, first ObjectName, s *seriesState) error {
 	s.names, s.sum, s.access = nil, digest{}, nil
 	for info, err := range k.cfg.Store.List(ctx, first.SeriesPrefix(layout), "") {
 		if err != nil {
@@ -373,13 +373,13 @@ func (k *Writer) loadSeries(ctx context.Context, layout manifest.Layout, first O
 	}
 	last := s.names[max(0, len(s.names)-1):]
 	if first.Series == SnapshotSeries {
-		c, _, err := lastIntact[Snapshot](ctx, k.cfg.Store, layout, last)
+		c, _, err := readNewestIntactObject[Snapshot](ctx, k.cfg.Store, layout, last)
 		if c != nil {
 			s.sum, s.access = contentOf(c, &c.CreatedMs, false).sum, c.Access
 		}
 		return err
 	}
-	c, _, err := lastIntact[Offsets](ctx, k.cfg.Store, layout, last)
+	c, _, err := readNewestIntactObject[Offsets](ctx, k.cfg.Store, layout, last)
 	if c != nil {
 		s.sum = contentOf(c, &c.CreatedMs, false).sum
 	}

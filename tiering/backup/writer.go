@@ -103,7 +103,7 @@ func (k *Writer) Start(tasks ...func(context.Context)) {
 		k.done.Go(func() { every(time.Second, task) })
 	}
 	k.done.Go(func() { k.saveFirstSnapshot(ctx) })
-	k.done.Go(func() { k.saveNewQueues(ctx) })
+	k.done.Go(func() { k.saveNewShareGroupState(ctx) })
 }
 
 // Close cancels running work and waits for it.

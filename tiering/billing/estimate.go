@@ -37,7 +37,7 @@ func (c *Coverage) observe(id cluster.BrokerID, seconds float64) {
 	}
 }
 
-func (c *Coverage) setRough() {
+func (c *Coverage) markRoughIfIncomplete() {
 	c.Rough = c.ObservedSeconds < projectionWindow.Seconds() || !c.Complete()
 }
 
@@ -68,7 +68,7 @@ func NewEstimate(storedBytes int64, readings map[cluster.BrokerID]*Reading, pric
 			perMonth[item] += r.PerMonth[item]
 		}
 	}
-	e.setRough()
+	e.markRoughIfIncomplete()
 	for _, item := range Items() {
 		e.Items = append(e.Items, LineItem{Item: item, SinceStart: sinceStart[item], PerMonth: math.Round(perMonth[item])})
 	}

@@ -29,8 +29,8 @@ func pricingUnit(item string) float64 {
 	return 1000
 }
 
-// itemOf returns the item under which S3 bills a request.
-func itemOf(r *http.Request) string {
+// billingItemOfRequest returns the item under which S3 bills a request.
+func billingItemOfRequest(r *http.Request) string {
 	q := r.URL.Query()
 	switch {
 	case r.Method == http.MethodDelete, r.Method == http.MethodPost && q.Has("delete"):

@@ -37,7 +37,7 @@ func (m *Meter) Count(req *http.Request, resp *http.Response) {
 	if resp.StatusCode >= http.StatusInternalServerError {
 		return
 	}
-	item := itemOf(req)
+	item := billingItemOfRequest(req)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.advanceHistory(time.Now())

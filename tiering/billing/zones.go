@@ -113,7 +113,7 @@ func NewZoneEstimate(img *image.Image, shown func(*image.Topic) bool, readings m
 			addTo(e.Direct, reason, bytes)
 		}
 	}
-	e.setRough()
+	e.markRoughIfIncomplete()
 	maps.DeleteFunc(e.Direct, func(_ string, b Bytes) bool { return b.SinceStart == 0 })
 	e.Clients, e.HeldBack = largestClients(clients, listedClientsMax), largestClients(heldBack, listedClientsMax)
 	var loads []topicTraffic

@@ -144,8 +144,8 @@ func (d *deleter) listingDue() bool {
 		d.Used() && time.Since(d.listed) >= max(d.s.cfg.Settings.Retention, idleListIntervalMin)
 }
 
-// startAfter returns the key after which the next listing starts.
-func (d *deleter) startAfter(prefix string) string {
+// listingStartKey returns the key after which the next listing starts.
+func (d *deleter) listingStartKey(prefix string) string {
 	d.s.mu.Lock()
 	d.from, d.s.oldestUsed = min(d.from, d.s.oldestUsed), math.MaxInt64
 	d.s.mu.Unlock()
@@ -156,8 +156,8 @@ func (d *deleter) startAfter(prefix string) string {
 	return prefix + time.Unix(d.from*60, 0).UTC().Format(minuteLayout)
 }
 
-// updateRecoveryHold sets keepUntil during a recovery, so that earlier bundles stay, and clears it afterwards.
-func (d *deleter) updateRecoveryHold(ctx context.Context) (err error) {
+// protectBundlesDuringRecovery sets keepUntil during a recovery, so that earlier bundles stay, and clears it afterwards.
+func (d *deleter) protectBundlesDuringRecovery(ctx context.Context) (err error) {
 	if !d.Recovering() {
 		d.keepUntil = time.Time{}
 	} else if d.keepUntil.IsZero() {
@@ -172,7 +172,7 @@ func (d *deleter) deleteExpired(ctx context.Context) error {
 	prefix, began := manifest.BundlePrefix(store.Location()), time.Now()
 	uses := d.s.uses.Load()
 	d.listed, d.uses, d.found = time.Time{}, uses, d.found || uses != d.uses
-	if err := d.updateRecoveryHold(ctx); err != nil {
+	if err := d.protectBundlesDuringRecovery(ctx); err != nil {
 		return err
 	}
 	// Recent minutes may still get bundles, from a slow PUT or a writer whose clock is behind.
@@ -180,7 +180,7 @@ func (d *deleter) deleteExpired(ctx context.Context) error {
 	var old []objstore.Info
 	var newest time.Time
 	kept := false
-	for info, err := range store.List(ctx, prefix, d.startAfter(prefix)) {
+	for info, err := range store.List(ctx, prefix, d.listingStartKey(prefix)) {
 		if err != nil {
 			return err
 		}

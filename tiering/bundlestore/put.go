@@ -85,7 +85,7 @@ func (s *Store) putHedged(caller context.Context, body objstore.Body) (bundle.ID
 			})
 		}
 	}
-	slow, timeout := time.NewTimer(s.hedgeAfter()), time.NewTimer(s.cfg.Settings.Timeout)
+	slow, timeout := time.NewTimer(s.hedgedPutDelay()), time.NewTimer(s.cfg.Settings.Timeout)
 	defer slow.Stop()
 	defer timeout.Stop()
 	for {
@@ -106,9 +106,9 @@ func (s *Store) putHedged(caller context.Context, body objstore.Body) (bundle.ID
 	}
 }
 
-// hedgeAfter returns how long a PUT may run before a second PUT is started. The delay adapts to the average
+// hedgedPutDelay returns how long a PUT may run before a second PUT is started. The delay adapts to the average
 // latency, so that a distant store does not get every bundle twice.
-func (s *Store) hedgeAfter() time.Duration {
+func (s *Store) hedgedPutDelay() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	timeout := s.cfg.Settings.Timeout

@@ -10,9 +10,9 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// missesMax is how many bundles in a row may be missing before downloads stop. A broker that
+// consecutiveMissingBundlesMax is how many bundles in a row may be missing before downloads stop. A broker that
 // finds none of the others' bundles would otherwise pay for a GET of each.
-const missesMax = 16
+const consecutiveMissingBundlesMax = 16
 
 // Readable implements bundle.Store.
 func (s *Store) Readable() bool {
@@ -88,7 +88,7 @@ func (s *Store) download(e *cacheEntry, period int) {
 		// The entry stays, so that the span's other references cost no GET.
 		s.cache.resize(e, 0)
 		e.finish(nil, err)
-		if s.misses++; s.misses < missesMax {
+		if s.misses++; s.misses < consecutiveMissingBundlesMax {
 			return
 		}
 	default:

@@ -377,7 +377,7 @@ func TestABadBundleFailsOnlyItsReads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := mem.New()
 		writer, reader := newBroker(t, 1, store), newBroker(t, 2, store)
-		for range 2 * missesMax {
+		for range 2 * consecutiveMissingBundlesMax {
 			gone, short, cut, good := writer.mustWrite(100), writer.mustWrite(100), writer.mustWrite(100), writer.mustWrite(100)
 			require.NoError(t, store.Delete(t.Context(), keyOf(store.Location(), gone.Span.Bundle)))
 			short.Span.Length++

@@ -130,7 +130,7 @@ func (c *Compactor) checkPartition(tp cluster.TopicPartition) time.Time {
 	var led leadership
 	if r, ok := c.cfg.Replica(tp); ok {
 		if epoch, leading := r.Leading(); leading && r.Settings().TierCompacted {
-			led = leadership{r, epoch, c.cfg.heldByRecovery(tp), r.CheckWritable() != nil}
+			led = leadership{r, epoch, c.cfg.rewritesPausedByRecovery(tp), r.CheckWritable() != nil}
 		}
 	}
 	c.mu.Lock()
@@ -212,14 +212,14 @@ func (c *Compactor) dispatch(ended chan<- struct{}) int {
 			t.interrupt()
 		case !t.running && c.workers.CanStart(threads, urgent):
 			t.summary, t.settings = summary, settings
-			c.startTurn(t, cleaner, urgent, ended)
+			c.startPartitionWorker(t, cleaner, urgent, ended)
 		}
 	}
 	return c.workers.Running()
 }
 
-// startTurn runs a task on a new worker goroutine. c.mu is held.
-func (c *Compactor) startTurn(t *partitionTask, cleaner config.Cleaner, urgent bool, ended chan<- struct{}) {
+// startPartitionWorker runs a task on a new worker goroutine. c.mu is held.
+func (c *Compactor) startPartitionWorker(t *partitionTask, cleaner config.Cleaner, urgent bool, ended chan<- struct{}) {
 	ctx, cancel := context.WithCancel(t.ctx)
 	if t.running = true; !urgent {
 		t.interrupt = cancel
@@ -235,7 +235,7 @@ func (c *Compactor) startTurn(t *partitionTask, cleaner config.Cleaner, urgent b
 		if err != nil && ctx.Err() != nil {
 			err = errors.Join(errObsolete, err)
 		}
-		c.finishTurn(turn, err, cleaner.Backoff)
+		c.recordWorkerOutcome(turn, err, cleaner.Backoff)
 		chans.Signal(ended)
 	})
 }
@@ -258,8 +258,8 @@ func isObsolete(err error) bool {
 	return errors.Is(err, errObsolete) || errors.Is(err, request.ErrFencedLeaderEpoch) || errors.Is(err, request.ErrUnknownTopicID)
 }
 
-// finishTurn records the outcome of a worker turn, and when the partition may run again.
-func (c *Compactor) finishTurn(turn *workerTurn, err error, backoff time.Duration) {
+// recordWorkerOutcome records the outcome of a worker turn, and when the partition may run again.
+func (c *Compactor) recordWorkerOutcome(turn *workerTurn, err error, backoff time.Duration) {
 	t := turn.task
 	failed := err != nil && !isObsolete(err)
 	if failed {

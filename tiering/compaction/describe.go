@@ -40,12 +40,12 @@ func (s *planner) summarize() planSummary {
 		st.DeadBytes, st.LiveBytes = st.DeadBytes+dead, st.LiveBytes+o.bytes()-dead
 		st.Tombstones += o.counts.Tombstones
 		st.UnreadableBatches += o.counts.Object.Unreadable
-		if at, ok := s.eraseAt(o); ok && at.After(s.now) {
+		if at, ok := s.forcedRewriteTime(o); ok && at.After(s.now) {
 			eraseAt = due.Earliest(eraseAt, at)
 		}
 	}
 	out.wake = due.Earliest(out.wake, eraseAt)
-	if at, waiting := s.purgeAt(); waiting {
+	if at, waiting := s.nextTombstonePurgeTime(); waiting {
 		out.wake = due.Earliest(out.wake, at)
 	}
 	st.Activity, st.Until, st.Detail = s.waitReason(st, eraseAt)
@@ -58,7 +58,7 @@ func (s *planner) summarize() planSummary {
 // waitReason returns the main reason why compaction of the partition waits, and until when.
 func (s *planner) waitReason(st *Status, eraseAt time.Time) (_ Activity, until time.Time, detail string) {
 	next := s.objectIndexAt(s.position)
-	purgeAt, purging := s.purgeAt()
+	purgeAt, purging := s.nextTombstonePurgeTime()
 	switch due, _ := s.dueRewrites(); {
 	case len(due) > 0:
 		return Rewriting, until, "a rewrite is next, because " + due[0].reason.String()

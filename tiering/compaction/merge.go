@@ -43,7 +43,7 @@ func (m merger) extendGroup(g objectGroup, i int) (objectGroup, bool) {
 		first: min(g.first, i), next: max(g.next, i+1), bytes: g.bytes + n.bytes, dead: g.dead + n.dead,
 		oldest: min(g.oldest, n.oldest), newest: max(g.newest, n.newest),
 	}
-	_, waiting := m.purgeAt()
+	_, waiting := m.nextTombstonePurgeTime()
 	switch limit := m.settings.SegmentBytes; {
 	case g.next-g.first > maxInputs, g.keptBytes() > min(limit, m.outputRoom), g.bytes > maxDownloadFactor*limit:
 		return g, false
@@ -62,9 +62,9 @@ func (m merger) isSmall(bytes int64) bool {
 	return bytes < min(smallObjectBytes, m.settings.SegmentBytes/4)
 }
 
-// jobAround returns a job for objects[seed]. It adds neighbours that need a rewrite
+// rewriteJobWithNeighbours returns a job for objects[seed]. It adds neighbours that need a rewrite
 // too, and small neighbours while the job stays worth its cost.
-func (m merger) jobAround(seed int, reasons []rewriteReason) rewriteJob {
+func (m merger) rewriteJobWithNeighbours(seed int, reasons []rewriteReason) rewriteJob {
 	g := m.groupOf(seed)
 	take := func(i int) bool {
 		wider, ok := m.extendGroup(g, i)

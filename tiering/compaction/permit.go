@@ -6,8 +6,8 @@ import (
 	"strandline/internal/cluster"
 )
 
-// heldByRecovery reports whether a recovery has paused a partition's rewrites. Indexing goes on.
-func (c *Config) heldByRecovery(tp cluster.TopicPartition) bool {
+// rewritesPausedByRecovery reports whether a recovery has paused a partition's rewrites. Indexing goes on.
+func (c *Config) rewritesPausedByRecovery(tp cluster.TopicPartition) bool {
 	t, ok := c.Topic(tp.Topic)
 	return ok && t.Hold != cluster.NoHold
 }

@@ -26,5 +26,5 @@ func TestAPartitionThatTheImageLacksCountsAsReplicated(t *testing.T) {
 	require.True(t, c.replicated(cluster.TopicPartition{Partition: 1}))
 	c.Topic = image.Empty().TopicByID
 	require.True(t, c.replicated(cluster.TopicPartition{}))
-	require.False(t, c.heldByRecovery(cluster.TopicPartition{}))
+	require.False(t, c.rewritesPausedByRecovery(cluster.TopicPartition{}))
 }

@@ -46,8 +46,8 @@ func (s *planner) objectsToIndex() []liveObject {
 // recording it in the catalog would advance the clean point or the offset below which tombstones may be
 // removed. It skips a clean point that frees no tombstone or marker, since that would delay the next one.
 func (s *planner) cleanPointToRecord() (cluster.Offset, bool) {
-	at, waiting := s.purgeAt()
-	if waiting && at.After(s.now) || s.purgeWait() == config.Forever {
+	at, waiting := s.nextTombstonePurgeTime()
+	if waiting && at.After(s.now) || s.tombstonePurgeDelay() == config.Forever {
 		return 0, false
 	}
 	recorded, point := s.summary.CleanPoint, s.cleanPoint()
@@ -84,8 +84,8 @@ func (s *planner) rewriteReasons() []rewriteReason {
 	cleanTo := s.cleanPointTarget()
 	for i := range objects {
 		o := &objects[i]
-		at, erase := s.eraseAt(o)
-		from, superseded := o.supersededFrom()
+		at, erase := s.forcedRewriteTime(o)
+		from, superseded := o.minSupersedingOffset()
 		switch {
 		case !s.isEligible(o):
 		case erase && !at.After(s.now):
@@ -102,7 +102,7 @@ func (s *planner) rewriteReasons() []rewriteReason {
 // cleanPointTarget returns the highest offset up to which full compaction is worth its cost, or 0. The cost is rewriting the
 // objects that still hold superseded values, and later those that consist mostly of tombstones and markers.
 func (s *planner) cleanPointTarget() (to cluster.Offset) {
-	if s.purgeWait() == config.Forever {
+	if s.tombstonePurgeDelay() == config.Forever {
 		return 0
 	}
 	type blocker struct {
@@ -112,7 +112,7 @@ func (s *planner) cleanPointTarget() (to cluster.Offset) {
 	objects := s.indexedObjects()
 	var blockers []blocker
 	for i := range objects {
-		if from, ok := objects[i].supersededFrom(); ok {
+		if from, ok := objects[i].minSupersedingOffset(); ok {
 			blockers = append(blockers, blocker{from, s.deadBytes(&objects[i]), objects[i].bytes()})
 		}
 	}
@@ -142,8 +142,8 @@ type rewriteJob struct {
 	reason      rewriteReason
 }
 
-// smallestOutput returns the least disk space that lets one of the due rewrites run.
-func (s *planner) smallestOutput() int64 {
+// smallestRewriteOutputBytes returns the least disk space that lets one of the due rewrites run.
+func (s *planner) smallestRewriteOutputBytes() int64 {
 	least := int64(math.MaxInt64)
 	for i, r := range s.rewriteReasons() {
 		if o := &s.objects[i]; r != noReason {
@@ -169,7 +169,7 @@ func (s *planner) dueRewrites() (jobs []rewriteJob, noRoom bool) {
 		case o.bytes()-s.deadBytes(o) > s.outputRoom:
 			noRoom = true
 		case r == toErase:
-			at, _ := s.eraseAt(o)
+			at, _ := s.forcedRewriteTime(o)
 			inOrder = append(inOrder, seed{i, -float64(at.UnixMilli())})
 		default:
 			inOrder = append(inOrder, seed{i, float64(s.deadBytes(o)) / float64(o.bytes())})
@@ -181,7 +181,7 @@ func (s *planner) dueRewrites() (jobs []rewriteJob, noRoom bool) {
 	}
 	plan := func(i int) {
 		if !m.taken[i] {
-			jobs = append(jobs, m.jobAround(i, reasons))
+			jobs = append(jobs, m.rewriteJobWithNeighbours(i, reasons))
 		}
 	}
 	byUrgency := slices.SortedStableFunc(slices.Values(inOrder), func(a, b seed) int {

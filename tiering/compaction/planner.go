@@ -38,8 +38,8 @@ func (o *liveObject) uploadedAt() time.Time { return time.UnixMilli(o.UploadedMs
 // bytes is the size of the stored batches.
 func (o *liveObject) bytes() int64 { return o.Object.SegmentBytes }
 
-// supersededFrom returns a lower bound of the offsets of the records that supersede a value in this object.
-func (o *liveObject) supersededFrom() (cluster.Offset, bool) {
+// minSupersedingOffset returns a lower bound of the offsets of the records that supersede a value in this object.
+func (o *liveObject) minSupersedingOffset() (cluster.Offset, bool) {
 	from := o.counts.Object.SupersededFrom
 	return max(from, o.FilteredAt), from != 0
 }
@@ -63,7 +63,7 @@ func (s *planner) indexedObjects() []liveObject { return s.objects[:s.objectInde
 func (s *planner) cleanPoint() cluster.Offset {
 	point := s.position
 	for i := range s.objects {
-		if from, ok := s.objects[i].supersededFrom(); ok {
+		if from, ok := s.objects[i].minSupersedingOffset(); ok {
 			point = min(point, from)
 		}
 	}
@@ -73,22 +73,22 @@ func (s *planner) cleanPoint() cluster.Offset {
 	return max(point, s.summary.CleanPoint)
 }
 
-// purgePoint is the offset below which tombstones and markers may be removed.
-func (s *planner) purgePoint() cluster.Offset {
+// tombstonePurgeOffset is the offset below which tombstones and markers may be removed.
+func (s *planner) tombstonePurgeOffset() cluster.Offset {
 	if planted.On(planted.PurgeTombstoneEarly) {
 		return s.position
 	}
 	return s.summary.PurgePoint
 }
 
-// purgeWait returns how long after a clean point is recorded the tombstones below it may be removed.
-func (s *planner) purgeWait() time.Duration {
+// tombstonePurgeDelay returns how long after a clean point is recorded the tombstones below it may be removed.
+func (s *planner) tombstonePurgeDelay() time.Duration {
 	return s.settings.DeleteRetention + min(s.deleteDelay, config.Forever-s.settings.DeleteRetention)
 }
 
-// purgeAt returns when the tombstones below the recorded clean point become removable, or false if they already are.
-func (s *planner) purgeAt() (time.Time, bool) {
-	return time.UnixMilli(s.summary.CleanPointMs).Add(s.purgeWait()), s.summary.CleanPoint > s.summary.PurgePoint
+// nextTombstonePurgeTime returns when the tombstones below the recorded clean point become removable, or false if they already are.
+func (s *planner) nextTombstonePurgeTime() (time.Time, bool) {
+	return time.UnixMilli(s.summary.CleanPointMs).Add(s.tombstonePurgeDelay()), s.summary.CleanPoint > s.summary.PurgePoint
 }
 
 // markerBytes is the size of a transaction marker's batch.
@@ -121,7 +121,9 @@ func (s *planner) straddlesLogStart(o *liveObject) bool {
 }
 
 // deadBytes estimates the stored bytes that a rewrite takes from an object now.
-func (s *planner) deadBytes(o *liveObject) int64 { return s.removableBytes(o, o.End <= s.purgePoint()) }
+func (s *planner) deadBytes(o *liveObject) int64 {
+	return s.removableBytes(o, o.End <= s.tombstonePurgeOffset())
+}
 
 // minDeadRatio is the share of dead bytes at which a rewrite is worth its cost. At the
 // default ratio it is a third: at most two bytes are uploaded for each one removed.
@@ -149,20 +151,20 @@ func (s *planner) isEligible(o *liveObject) bool {
 
 // supersededAt returns the upload time of the first record that supersedes a value in o.
 func (s *planner) supersededAt(o *liveObject) (time.Time, bool) {
-	from, ok := o.supersededFrom()
+	from, ok := o.minSupersedingOffset()
 	if !ok {
 		return time.Time{}, false
 	}
 	return s.objects[min(s.objectIndexAt(from), len(s.objects)-1)].uploadedAt(), true
 }
 
-// eraseAt returns when an object must be rewritten to meet max.compaction.lag.ms, however few of its records are superseded. A
+// forcedRewriteTime returns when an object must be rewritten to meet max.compaction.lag.ms, however few of its records are superseded. A
 // quarter of the lag is allowed for sealing the segment, a quarter for this wait, and half for the rewrite.
-func (s *planner) eraseAt(o *liveObject) (time.Time, bool) {
+func (s *planner) forcedRewriteTime(o *liveObject) (time.Time, bool) {
 	if !s.hasMaxLag() {
 		return time.Time{}, false
 	}
-	if o.counts.Tombstones > 0 && o.End <= s.purgePoint() {
+	if o.counts.Tombstones > 0 && o.End <= s.tombstonePurgeOffset() {
 		return time.Time{}, true
 	}
 	since, superseded := s.supersededAt(o)

@@ -121,7 +121,7 @@ func (r *rewrite) filterInputs(ctx context.Context, file disk.File) (segmentobje
 	dead := r.index.DeadCursor(r.span.Base, r.span.End)
 	defer dead.Close()
 	r.filter = recordFilter{
-		base: r.span.Base, logStart: r.s.summary.LogStart, purge: r.s.purgePoint(), dead: dead.Has, forget: r.forget.AddKey,
+		base: r.span.Base, logStart: r.s.summary.LogStart, purge: r.s.tombstonePurgeOffset(), dead: dead.Has, forget: r.forget.AddKey,
 		needsMarker: map[cluster.ProducerID]bool{}, aborted: map[cluster.Offset]producerstate.AbortedTxn{}, markers: map[cluster.Offset]bool{},
 	}
 	tp := r.task.tp

@@ -90,13 +90,13 @@ func (t *workerTurn) run(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	if t.task.held || t.cfg.heldByRecovery(t.task.tp) { // the scheduler may not have seen the recovery's hold yet
+	if t.task.held || t.cfg.rewritesPausedByRecovery(t.task.tp) { // the scheduler may not have seen the recovery's hold yet
 		t.waits = !t.s.indexRoom
 		return nil
 	}
 	jobs, noRoom := t.s.dueRewrites()
 	if noRoom && t.cfg.MakeRoom != nil {
-		t.cfg.MakeRoom((t.s.smallestOutput()/5 + 1) * 6)
+		t.cfg.MakeRoom((t.s.smallestRewriteOutputBytes()/5 + 1) * 6)
 		t.s.outputRoom = t.outputRoom()
 		jobs, noRoom = t.s.dueRewrites()
 	}
@@ -283,7 +283,7 @@ func (t *workerTurn) indexObject(ctx context.Context, feed *keyindex.Feed, o *li
 func (t *workerTurn) recordCleanPoint(ctx context.Context, point cluster.Offset) error {
 	t.setActivity(Recording, "recording that no record below offset %d has an older value", point)
 	before := t.s.summary
-	err := t.submit(ctx, request.RecordCleanPoint{Partition: t.task.tp, LeaderEpoch: t.task.epoch, Offset: point, Wait: t.s.purgeWait()})
+	err := t.submit(ctx, request.RecordCleanPoint{Partition: t.task.tp, LeaderEpoch: t.task.epoch, Offset: point, Wait: t.s.tombstonePurgeDelay()})
 	if err != nil {
 		return fmt.Errorf("record the clean point %d: %w", point, err)
 	}

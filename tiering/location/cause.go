@@ -20,7 +20,7 @@ func (o *Ownership) ClaimedByDiskCopy(ctx context.Context, limit time.Duration) 
 		return false
 	}
 	last, err := o.lastClaim(ctx, "")
-	return err == nil && judgeClaim(last, record.Incarnations[owner.LocationID]) == claimTakenOver
+	return err == nil && classifyLatestClaim(last, record.Incarnations[owner.LocationID]) == claimTakenOver
 }
 
 // FoundDiskCopyAtStart reports whether this process found a claim from a copy of its disks before it held its own.

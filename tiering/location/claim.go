@@ -128,11 +128,11 @@ const (
 	claimLive                           // the claim's process was seen to renew it
 )
 
-// judgeClaim classifies the latest claim, which may be nil. known lists the processes
+// classifyLatestClaim classifies the latest claim, which may be nil. known lists the processes
 // that ran on this disk. A disk never runs two processes at once, so a released claim
 // of a known process has ended. known is empty if the disk predates claims, or if the
 // operator removed its record to take the store over.
-func judgeClaim(last *Claim, known []string) claimDecision {
+func classifyLatestClaim(last *Claim, known []string) claimDecision {
 	switch {
 	case last == nil:
 		return claimFree

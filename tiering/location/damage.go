@@ -38,7 +38,7 @@ func (o *Ownership) readOwner(ctx context.Context, key string) (Owner, error) {
 			former[i].ClusterID = "<cluster.id in meta.properties of the cluster that wrote the data>"
 		}
 	}
-	return Owner{}, o.corruptErrorWithRemedy(err, fmt.Sprintf("restore the object from a backup; or, %s, overwrite it with %s", condition, ownerText(former)))
+	return Owner{}, o.corruptErrorWithRemedy(err, fmt.Sprintf("restore the object from a backup; or, %s, overwrite it with %s", condition, suggestedOwnerJSON(former)))
 }
 
 // readClaim reads a claim object. A damaged claim is an error, because it may be the

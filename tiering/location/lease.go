@@ -241,7 +241,7 @@ func (o *Ownership) WhileOwner(ctx context.Context, f func(ctx context.Context) 
 func (o *Ownership) checkLease(ctx context.Context, location string) error {
 	l := o.lease
 	if l.cfg.Interval > 0 && l.currentState() == leaseUnknown {
-		if err := o.advanceLease(ctx, location); err != nil {
+		if err := o.acquireOrRenewLease(ctx, location); err != nil {
 			return err
 		}
 	}
@@ -258,10 +258,10 @@ func (o *Ownership) renew(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return o.advanceLease(ctx, layout.Location)
+	return o.acquireOrRenewLease(ctx, layout.Location)
 }
 
-func (o *Ownership) advanceLease(ctx context.Context, location string) error {
+func (o *Ownership) acquireOrRenewLease(ctx context.Context, location string) error {
 	l := o.lease
 	select {
 	case l.stepLock <- struct{}{}:
@@ -277,7 +277,7 @@ func (o *Ownership) advanceLease(ctx context.Context, location string) error {
 		err = o.extendClaim(ctx)
 	}
 	if err == nil {
-		o.renewalWorked()
+		o.recordRenewalSuccess()
 	}
 	return err
 }
@@ -296,7 +296,7 @@ func (o *Ownership) evaluateClaims(ctx context.Context, location string) error {
 		return err
 	}
 	known, watching := record.Incarnations[location], l.currentState() == leaseWatching
-	v := judgeClaim(last, known)
+	v := classifyLatestClaim(last, known)
 	if last != nil && (last.Incarnation == l.incarnation || watching && !last.same(l.watch.seen)) {
 		return o.handleNewClaim(ctx, *last, known)
 	}

@@ -40,7 +40,7 @@ func TestJudgeClaim(t *testing.T) {
 		{"the record was removed, the other one runs", other, nil, claimMayBeLive},
 		{"the record was removed, the other one has stopped", released(*other), nil, claimFree},
 	} {
-		require.Equal(t, c.want, judgeClaim(c.last, c.known), c.name)
+		require.Equal(t, c.want, classifyLatestClaim(c.last, c.known), c.name)
 	}
 }
 

@@ -16,8 +16,8 @@ import (
 // errIncompleteCopy means that a store lacks objects of live segments.
 var errIncompleteCopy = errors.New("the copy is incomplete")
 
-// checkComplete verifies that the store has an object of the right size for every live segment.
-func checkComplete(ctx context.Context, store objstore.Store, c watch.Catalog) error {
+// checkStoreHasLiveSegments verifies that the store has an object of the right size for every live segment.
+func checkStoreHasLiveSegments(ctx context.Context, store objstore.Store, c watch.Catalog) error {
 	c = RelocatedCatalog(c, store.Location())
 	deleted := map[cluster.TopicID]bool{}
 	for _, t := range c.DeletedTopics() {

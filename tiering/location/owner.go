@@ -221,7 +221,7 @@ func (o *Ownership) proposeOwner(ctx context.Context) (Owner, error) {
 	if claim.ClusterID != o.cfg.ClusterID {
 		return Owner{}, fmt.Errorf("%w: %s holds a cluster's data in the folder %s, but no owner object; if it is an unfinished copy, finish it; "+
 			"if that cluster is lost, create the object %s with %s and run `strandline tier recover`; otherwise give this cluster a bucket or prefix of its own in remote.store.url",
-			ErrForeign, o.cfg.Store.Location(), claim.LocationID, o.ownerKey(claim.Generation), ownerText(former))
+			ErrForeign, o.cfg.Store.Location(), claim.LocationID, o.ownerKey(claim.Generation), suggestedOwnerJSON(former))
 	}
 	o.cfg.Logger.Error("the store has lost the object that says whose it is, and perhaps more: someone emptied it, or part of it; it is claimed again",
 		"store", o.cfg.Store.Location(), "location", claim.LocationID, "remedy", "restore the bucket from a copy; segments that are missing cannot be read")

@@ -18,9 +18,9 @@ const (
 	describeTimeout = time.Second
 	compareTimeout  = 10 * time.Second
 	cleanUpTimeout  = time.Second
-	// proofTries is how many test objects in a row a broker must miss, so that one wrong
+	// sharingTestAttempts is how many test objects in a row a broker must miss, so that one wrong
 	// answer of a store decides nothing.
-	proofTries = 3
+	sharingTestAttempts = 3
 )
 
 // Outcomes of a comparison.
@@ -49,7 +49,7 @@ type storeComparison struct {
 
 func (v storeComparison) different() bool { return errors.Is(v.err, ErrDifferentStores) }
 
-func (c *Checker) proofKey(token cluster.UUID) string {
+func (c *Checker) sharingTestObjectKey(token cluster.UUID) string {
 	return OwnerPrefix(c.cfg.Store.Location()) + "proof-" + token.String()
 }
 
@@ -60,7 +60,7 @@ func (c *Checker) registerHandlers() {
 		return brokerStoreInfo{Store: c.cfg.Store.Location(), Admitted: holds != nil, Holds: holds != nil && (*holds)()}, nil
 	})
 	peer.Handle(c.cfg.Mesh, methodRead, scope, func(ctx context.Context, _ peer.Identity, token cluster.UUID) (bool, error) {
-		_, err := objstore.ReadAll(ctx, c.cfg.Store, c.proofKey(token), 1<<10)
+		_, err := objstore.ReadAll(ctx, c.cfg.Store, c.sharingTestObjectKey(token), 1<<10)
 		if errors.Is(err, objstore.ErrNotFound) {
 			return false, nil
 		}
@@ -86,7 +86,7 @@ func (c *Checker) compare(ctx context.Context, to peer.Endpoint) storeComparison
 	defer cancel()
 	here, seen := c.cfg.Store.Location(), false
 	d, err := c.fetchStoreInfo(ctx, to)
-	for try := 0; try < proofTries && err == nil && !seen && mayBeSameStore(here, d.Store); try++ {
+	for try := 0; try < sharingTestAttempts && err == nil && !seen && mayBeSameStore(here, d.Store); try++ {
 		seen, err = c.peerSeesTestObject(ctx, to)
 	}
 	switch {
@@ -101,7 +101,7 @@ func (c *Checker) compare(ctx context.Context, to peer.Endpoint) storeComparison
 
 func (c *Checker) peerSeesTestObject(ctx context.Context, to peer.Endpoint) (seen bool, err error) {
 	token := cluster.NewUUID()
-	key := c.proofKey(token)
+	key := c.sharingTestObjectKey(token)
 	if _, err := c.cfg.Store.Put(ctx, key, objstore.NewBytesBody(token[:]), objstore.PutOptions{}); err != nil {
 		return false, err
 	}

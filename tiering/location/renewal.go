@@ -71,8 +71,8 @@ func (o *Ownership) renewalFailed(cause error) {
 
 func (l *lease) signalRenewalEvent() { chans.Signal(l.failed) }
 
-// renewalWorked clears the failures after a successful renewal.
-func (o *Ownership) renewalWorked() {
+// recordRenewalSuccess clears the failures after a successful renewal.
+func (o *Ownership) recordRenewalSuccess() {
 	l := o.lease
 	l.mu.Lock()
 	reported := l.failures >= leaseValidIntervals && l.state != leaseLost

@@ -18,16 +18,16 @@ func (g *Gate) RestrictTiering(ctx context.Context, req request.Request) request
 	}
 	switch req := req.(type) {
 	case request.CreateTopics:
-		why := g.whyNoTier(ctx, slices.ContainsFunc(req.Topics, g.wantsTier) || slices.ContainsFunc(req.Topics, g.wantsBucket))
+		why := g.tieringUnavailableReason(ctx, slices.ContainsFunc(req.Topics, g.wantsTier) || slices.ContainsFunc(req.Topics, g.wantsBucketWritePath))
 		req.Topics = slices.Clone(req.Topics)
 		for i := range req.Topics {
 			req.Topics[i].NoTier = why
 		}
 		return req
 	case request.AlterConfigs:
-		why := g.whyNoTier(ctx, slices.ContainsFunc(req.Resources, func(a request.AlterConfig) bool {
+		why := g.tieringUnavailableReason(ctx, slices.ContainsFunc(req.Resources, func(a request.AlterConfig) bool {
 			return slices.ContainsFunc(a.Ops, func(op request.ConfigOp) bool {
-				return op.Key == image.TierKey || op.Key == config.WritePathKey && isBucket(op.Value)
+				return op.Key == image.TierKey || op.Key == config.WritePathKey && isBucketWritePath(op.Value)
 			})
 		}))
 		req.Resources = slices.Clone(req.Resources)
@@ -46,18 +46,18 @@ func (g *Gate) wantsTier(t request.NewTopic) bool {
 	return (g.cfg.Broker.TierByDefault || g.cfg.Broker.TierCompactedByDefault) && !cluster.IsInternalTopic(t.Name)
 }
 
-func (g *Gate) wantsBucket(t request.NewTopic) bool {
+func (g *Gate) wantsBucketWritePath(t request.NewTopic) bool {
 	if value, set := t.Configs[config.WritePathKey]; set {
-		return isBucket(value)
+		return isBucketWritePath(value)
 	}
 	return g.cfg.Broker.TopicDefaults(g.cfg.Metadata().Image().WithDefaults(g.cfg.Broker.Static)).Bucket && !cluster.IsInternalTopic(t.Name)
 }
 
-func isBucket(value string) bool { return strings.TrimSpace(value) == config.WritePathBucket }
+func isBucketWritePath(value string) bool { return strings.TrimSpace(value) == config.WritePathBucket }
 
-// whyNoTier returns why topics cannot become tiered, or "" if they can. It waits for the comparison of the
+// tieringUnavailableReason returns why topics cannot become tiered, or "" if they can. It waits for the comparison of the
 // brokers' stores only if wanted is set.
-func (g *Gate) whyNoTier(ctx context.Context, wanted bool) string {
+func (g *Gate) tieringUnavailableReason(ctx context.Context, wanted bool) string {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	if !wanted {

@@ -101,8 +101,8 @@ func (o *Ownership) formerOwners(ctx context.Context) ([]Owner, error) {
 	return []Owner{{ClusterID: o.cfg.ClusterID, LocationID: before.LocationID, Generation: max(1, before.Generation)}}, nil
 }
 
-// ownerText returns the JSON of an owner object for an operator to write, with an alternative for each owner.
-func ownerText(owners []Owner) string {
+// suggestedOwnerJSON returns the JSON of an owner object for an operator to write, with an alternative for each owner.
+func suggestedOwnerJSON(owners []Owner) string {
 	var texts []string
 	for _, owner := range owners {
 		texts = append(texts, fmt.Sprintf(`{"format":%d,"clusterId":"%s","locationId":"%s","generation":%d}`,

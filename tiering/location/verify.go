@@ -36,7 +36,7 @@ func (g *Gate) Verify(ctx context.Context) error {
 	if here.Scheme == objstore.SchemeMem {
 		return nil // a store in memory is new at every start
 	}
-	live := g.liveLocations()
+	live := g.liveSegmentCountsByLocation()
 	before, err := g.cfg.Files.readStoreRecord()
 	if err != nil {
 		return err
@@ -64,8 +64,8 @@ func (g *Gate) Verify(ctx context.Context) error {
 	return disk.WriteFileAtomic(g.cfg.Files.Ballast, g.cfg.Files.path(storeRecordName), data)
 }
 
-// liveLocations counts the live remote segments by location id.
-func (g *Gate) liveLocations() map[string]int64 {
+// liveSegmentCountsByLocation counts the live remote segments by location id.
+func (g *Gate) liveSegmentCountsByLocation() map[string]int64 {
 	live := map[string]int64{}
 	for tp := range g.cfg.Metadata().Catalog().Partitions() {
 		if sum, ok := g.cfg.Metadata().Catalog().Summary(tp); ok && sum.LiveCount > 0 {
@@ -81,7 +81,7 @@ func (g *Gate) expectedLocation() string {
 		return "" // the segments of deleted topics may be in another broker's directory
 	}
 	best, most := "", int64(0)
-	for location, count := range g.liveLocations() {
+	for location, count := range g.liveSegmentCountsByLocation() {
 		if count > most {
 			best, most = location, count
 		}
@@ -127,7 +127,7 @@ func (g *Gate) compareStores(ctx context.Context, before, here objstore.Location
 // checkCopy accepts a store with the right owner object if it has every live segment.
 func (g *Gate) checkCopy(ctx context.Context, before objstore.Location, goBack string) error {
 	here := g.cfg.Store.Location()
-	switch err := checkComplete(ctx, g.cfg.Store, g.cfg.Metadata().Catalog()); {
+	switch err := checkStoreHasLiveSegments(ctx, g.cfg.Store, g.cfg.Metadata().Catalog()); {
 	case err == nil:
 		g.cfg.Logger.Info("the tier has moved; the new store has every live remote segment", "from", before, "to", here)
 	case !errors.Is(err, errIncompleteCopy):

@@ -27,7 +27,7 @@ type guardReader struct {
 func (r *guardReader) open() error {
 	bytes := r.n
 	if bytes < 0 {
-		bytes = unknownBodyBytes
+		bytes = assumedBodyBytes
 	}
 	for {
 		r.attempts++

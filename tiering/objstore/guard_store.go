@@ -90,8 +90,8 @@ func (c GuardConfig) withDefaults() GuardConfig {
 	return c
 }
 
-// unknownBodyBytes stands for the size of a body that is not known beforehand.
-const unknownBodyBytes = 1 << 30
+// assumedBodyBytes stands for the size of a body that is not known beforehand.
+const assumedBodyBytes = 1 << 30
 
 func (g *Guard) deadline(bytes int64) time.Duration {
 	return g.cfg.RequestTimeout + time.Duration(float64(bytes)/float64(g.cfg.MinBytesPerSecond)*float64(time.Second))
@@ -181,7 +181,7 @@ func (g *Guard) runOnce(ctx context.Context, verb Verb, key string, bytes int64,
 	return err
 }
 
-// runWithRetries repeats an attempt while it fails retriably. It is a stepRunner.
+// runWithRetries repeats an attempt while it fails retriably. It is a uploadRequestRunner.
 func (g *Guard) runWithRetries(ctx context.Context, verb Verb, key string, bytes int64, fn func(ctx context.Context, wrap bodyWrapper) error) error {
 	for i := 1; ; i++ {
 		err := g.runOnce(ctx, verb, key, bytes, fn)

@@ -64,12 +64,12 @@ const (
 	abortTimeout = 30 * time.Second
 	// abortGrace is how long the clean-up may outlast its caller's context.
 	abortGrace = 3 * time.Second
-	// multipartFormsMax bounds the checksum variants with which one multipart upload is tried.
-	multipartFormsMax = 3
+	// multipartChecksumVariantsMax bounds the checksum variants with which one multipart upload is tried.
+	multipartChecksumVariantsMax = 3
 )
 
-// stepRunner runs one request of a multipart upload, with or without retries.
-type stepRunner func(ctx context.Context, verb Verb, key string, bytes int64, step func(ctx context.Context, body bodyWrapper) error) error
+// uploadRequestRunner runs one request of a multipart upload, with or without retries.
+type uploadRequestRunner func(ctx context.Context, verb Verb, key string, bytes int64, step func(ctx context.Context, body bodyWrapper) error) error
 
 // bodyWrapper observes the reading of a body.
 type bodyWrapper func(Body) Body
@@ -85,7 +85,7 @@ func PutInParts(ctx context.Context, s Store, up PartUploader, key string, body 
 }
 
 // putInParts keeps as many parts in flight as atOnce allows at each moment.
-func putInParts(ctx context.Context, s Store, up PartUploader, run stepRunner, atOnce func() int, key string, body Body, o PutOptions) (Info, error) {
+func putInParts(ctx context.Context, s Store, up PartUploader, run uploadRequestRunner, atOnce func() int, key string, body Body, o PutOptions) (Info, error) {
 	if o.IfAbsent {
 		// IfAbsent is checked again on completion; asking first saves sending everything in
 		// vain.
@@ -97,7 +97,7 @@ func putInParts(ctx context.Context, s Store, up PartUploader, run stepRunner, a
 	}
 	for i := 1; ; i++ {
 		info, err := (&multipartUpload{store: s, up: up, run: run, atOnce: atOnce}).put(ctx, key, body, o)
-		if i == multipartFormsMax || !errors.Is(err, ErrRestartUpload) || errors.Is(err, ErrUploadNotAborted) {
+		if i == multipartChecksumVariantsMax || !errors.Is(err, ErrRestartUpload) || errors.Is(err, ErrUploadNotAborted) {
 			return info, err
 		}
 	}
@@ -107,7 +107,7 @@ func putInParts(ctx context.Context, s Store, up PartUploader, run stepRunner, a
 type multipartUpload struct {
 	store  Store
 	up     PartUploader
-	run    stepRunner
+	run    uploadRequestRunner
 	atOnce func() int
 	upload Upload
 }
@@ -178,7 +178,7 @@ func (p *multipartUpload) abort(caller context.Context, cause error) error {
 	return cause
 }
 
-func abortUpload(ctx context.Context, up PartUploader, run stepRunner, u Upload) error {
+func abortUpload(ctx context.Context, up PartUploader, run uploadRequestRunner, u Upload) error {
 	err := run(ctx, VerbAbort, u.Key, 0, func(ctx context.Context, _ bodyWrapper) error { return up.AbortUpload(ctx, u) })
 	if errors.Is(err, ErrNotFound) {
 		return nil
@@ -240,7 +240,7 @@ func newPartBody(body Body, off, n int64) Body { return NewReaderBody(body, off,
 // uploads too, and delete the object on abort. MinIO finds uploads only if prefix is their whole key.
 func AbortUploads(ctx context.Context, s Store, prefix string, dead func(key string) bool) (int, error) {
 	up, _ := s.(PartUploader)
-	run := stepRunner(runWithoutRetries)
+	run := uploadRequestRunner(runWithoutRetries)
 	if g, guarded := s.(*Guard); guarded {
 		up, run = g.parts, g.runWithRetries
 	}

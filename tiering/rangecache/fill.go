@@ -40,14 +40,14 @@ func (c *Cache) fill(run []*entry, src Source, u fillPriority) {
 		reserved++
 		u = min(u, priorityOptional)
 	}
-	c.readAll(ctx, run[:reserved], src)
+	c.downloadRangesWithRetry(ctx, run[:reserved], src)
 }
 
-// readAll downloads adjacent ranges whose space is reserved. After a failure it
+// downloadRangesWithRetry downloads adjacent ranges whose space is reserved. After a failure it
 // resumes at the first incomplete range.
-func (c *Cache) readAll(ctx context.Context, run []*entry, src Source) {
+func (c *Cache) downloadRangesWithRetry(ctx context.Context, run []*entry, src Source) {
 	for failures := 0; len(run) > 0; {
-		n, err := c.readSome(ctx, run, src)
+		n, err := c.downloadRangesOnce(ctx, run, src)
 		run = run[n:]
 		if err == nil {
 			continue
@@ -68,9 +68,9 @@ func (c *Cache) readAll(ctx context.Context, run []*entry, src Source) {
 	}
 }
 
-// readSome reads ranges with one call to the source and returns how many it
+// downloadRangesOnce reads ranges with one call to the source and returns how many it
 // completed.
-func (c *Cache) readSome(ctx context.Context, run []*entry, src Source) (n int, err error) {
+func (c *Cache) downloadRangesOnce(ctx context.Context, run []*entry, src Source) (n int, err error) {
 	body, err := src.Open(ctx, run[0].key.Position, run[len(run)-1].key.End()-run[0].key.Position)
 	if err != nil {
 		return 0, err
@@ -87,7 +87,7 @@ func (c *Cache) readSome(ctx context.Context, run []*entry, src Source) (n int, 
 			return n, err
 		}
 		err := c.write(e, data)
-		if disk.IsNoSpace(err) && c.evictFor(e) {
+		if disk.IsNoSpace(err) && c.evictOnFullDisk(e) {
 			err = c.write(e, data)
 		}
 		if err != nil {

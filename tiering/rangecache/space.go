@@ -25,7 +25,7 @@ func (c *Cache) reserve(ctx context.Context, e *entry, u fillPriority, stalled f
 	if need > c.cfg.LimitBytes-baseChargeBytes {
 		return ErrTooLarge
 	}
-	if !c.diskHasRoom(need) && (u != priorityRequired || !c.evictFor(e) || !c.diskHasRoom(need)) {
+	if !c.diskHasRoom(need) && (u != priorityRequired || !c.evictOnFullDisk(e) || !c.diskHasRoom(need)) {
 		if u != priorityRequired {
 			return errNoSpace
 		}
@@ -41,7 +41,7 @@ func (c *Cache) reserve(ctx context.Context, e *entry, u fillPriority, stalled f
 			c.mu.Unlock()
 			return nil
 		}
-		victims := c.takeVictimsLocked(c.charged+need-c.cfg.LimitBytes, u)
+		victims := c.takeEvictionVictimsLocked(c.charged+need-c.cfg.LimitBytes, u)
 		if len(victims) == 0 && u == priorityRequired {
 			c.waiting++
 		}
@@ -94,16 +94,16 @@ func (c *Cache) markWrittenLocked(e *entry) {
 	}
 }
 
-// takeVictimsLocked removes entries that together free n bytes. If pinned ranges make
+// takeEvictionVictimsLocked removes entries that together free n bytes. If pinned ranges make
 // that impossible, it removes none.
-func (c *Cache) takeVictimsLocked(n int64, u fillPriority) []*entry {
+func (c *Cache) takeEvictionVictimsLocked(n int64, u fillPriority) []*entry {
 	var victims []*entry
 	fresh, used := c.unread.Front(), c.used.Front()
 	freshLeft := c.unreadBytes
 	for n > 0 {
 		var e *entry
 		switch {
-		case fresh != nil && (protectionExpired(fresh) || freshLeft > c.cfg.LimitBytes/4*3 || u != priorityPrefetch && used == nil): // the cases in which an unread range is evicted first (C9)
+		case fresh != nil && (unreadProtectionExpired(fresh) || freshLeft > c.cfg.LimitBytes/4*3 || u != priorityPrefetch && used == nil): // the cases in which an unread range is evicted first (C9)
 			e = fresh.Value.(*entry)
 			fresh = fresh.Next()
 			freshLeft -= chargeBytes(e.key.Bytes)
@@ -122,7 +122,7 @@ func (c *Cache) takeVictimsLocked(n int64, u fillPriority) []*entry {
 	return victims
 }
 
-func protectionExpired(fresh *list.Element) bool {
+func unreadProtectionExpired(fresh *list.Element) bool {
 	return time.Since(fresh.Value.(*entry).evictableSince) > unreadProtectionTime
 }
 
@@ -130,13 +130,13 @@ func protectionExpired(fresh *list.Element) bool {
 // ranges find room too.
 const fullDiskFactor = 4
 
-// evictFor evicts ranges when the disk is full or down to its reserve, even though the cache is within its
+// evictOnFullDisk evicts ranges when the disk is full or down to its reserve, even though the cache is within its
 // limit. It returns false if nothing can be evicted; the range is then served without the cache.
-func (c *Cache) evictFor(e *entry) bool {
+func (c *Cache) evictOnFullDisk(e *entry) bool {
 	c.mu.Lock()
-	victims := c.takeVictimsLocked(fullDiskFactor*chargeBytes(e.key.Bytes), priorityRequired)
+	victims := c.takeEvictionVictimsLocked(fullDiskFactor*chargeBytes(e.key.Bytes), priorityRequired)
 	if victims == nil {
-		victims = c.takeVictimsLocked(chargeBytes(e.key.Bytes), priorityRequired)
+		victims = c.takeEvictionVictimsLocked(chargeBytes(e.key.Bytes), priorityRequired)
 	}
 	c.mu.Unlock()
 	c.counts.full.Add(1)

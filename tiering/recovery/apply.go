@@ -17,9 +17,9 @@ const (
 	// leaves these gaps above the highest known values.
 	leaderEpochGap = 1000
 	producerIDGap  = cluster.ProducerIDGap
-	// plausibleGapsMax bounds how far a log can raise a counter, in multiples of leaderEpochGap or
+	// counterJumpFactorMax bounds how far a log can raise a counter, in multiples of leaderEpochGap or
 	// producerIDGap. A higher value is a damaged batch header or a producer id that a client made up.
-	plausibleGapsMax = 1000
+	counterJumpFactorMax = 1000
 	// segmentsPerRequest bounds the commands that one request puts in flight.
 	segmentsPerRequest = 256
 )
@@ -72,7 +72,7 @@ func (r *Recovery) restoreTopics(ctx context.Context, p *repairPlan) error {
 		for id, saved := range r.saved.Defaults {
 			configs := map[string]string{}
 			maps.Copy(configs, img.BrokerConfig(id))
-			maps.DeleteFunc(configs, isLogDefault)
+			maps.DeleteFunc(configs, isLogConfigKey)
 			maps.Copy(configs, saved)
 			req.Defaults[id] = configs
 		}
@@ -117,11 +117,11 @@ func (r *Recovery) RaiseCounters(ctx context.Context, logs iter.Seq[*partition.P
 	}
 	req := request.RaiseCounters{LeaderEpochs: map[cluster.TopicPartition]cluster.LeaderEpoch{}}
 	for p := range logs {
-		epoch, producer := p.HighestUsed(img.NextProducerID() + plausibleGapsMax*producerIDGap)
+		epoch, producer := p.HighestUsed(img.NextProducerID() + counterJumpFactorMax*producerIDGap)
 		if producer >= img.NextProducerID() {
 			req.NextProducerID = max(req.NextProducerID, producer+producerIDGap)
 		}
-		if _, state, ok := img.Partition(p.TopicPartition()); ok && epoch > state.LeaderEpoch && epoch-state.LeaderEpoch < plausibleGapsMax*leaderEpochGap {
+		if _, state, ok := img.Partition(p.TopicPartition()); ok && epoch > state.LeaderEpoch && epoch-state.LeaderEpoch < counterJumpFactorMax*leaderEpochGap {
 			req.LeaderEpochs[p.TopicPartition()] = epoch + leaderEpochGap
 		}
 	}

@@ -63,9 +63,9 @@ func (id *topicID) UnmarshalText(text []byte) error {
 	return err
 }
 
-// isLogDefault selects the broker configs that decide which records are kept.
+// isLogConfigKey selects the broker configs that decide which records are kept.
 // Other configs may hold secrets and stay out of the log directories.
-func isLogDefault(key, _ string) bool { return strings.HasPrefix(key, "log.") }
+func isLogConfigKey(key, _ string) bool { return strings.HasPrefix(key, "log.") }
 
 func checkpointOf(img *image.Image, self cluster.BrokerID) checkpoint {
 	c := checkpoint{Index: img.Index(), NextProducerID: img.NextProducerID(), Defaults: map[cluster.BrokerID]map[string]string{}}
@@ -78,7 +78,7 @@ func checkpointOf(img *image.Image, self cluster.BrokerID) checkpoint {
 	}
 	for _, id := range []cluster.BrokerID{cluster.NoBroker, self} {
 		c.Defaults[id] = maps.Clone(img.BrokerConfig(id))
-		maps.DeleteFunc(c.Defaults[id], func(k, v string) bool { return !isLogDefault(k, v) })
+		maps.DeleteFunc(c.Defaults[id], func(k, v string) bool { return !isLogConfigKey(k, v) })
 	}
 	return c
 }

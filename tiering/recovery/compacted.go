@@ -22,9 +22,9 @@ func (p *repairPlan) unverifiedFolders() []string {
 	return folders
 }
 
-// losesCompacted reports whether a manifest that replaces the catalog's segments has
+// losesCompactedRecords reports whether a manifest that replaces the catalog's segments has
 // holes. A hole may have held the tombstones of earlier records.
-func (p *repairPlan) losesCompacted() bool {
+func (p *repairPlan) losesCompactedRecords() bool {
 	return slices.ContainsFunc(p.partitions, func(part *partitionPlan) bool { return part.replacesCatalog && len(part.lost) > 0 })
 }
 

@@ -68,7 +68,7 @@ func (r *Recovery) chooseConfigs(t *checkpointTopic, parts []*partitionPlan) {
 		t.Partitions, t.guessed = max(t.Partitions, m.PartitionCount), false
 	}
 	if known != manifestNewer {
-		r.keepAtLeast(t, retentionLimitsOf(r.effectiveConfig(t, other)), "its configs differ from those in the object store, and it is not certain which are newer")
+		r.raiseRetentionToAtLeast(t, retentionLimitsOf(r.effectiveConfig(t, other)), "its configs differ from those in the object store, and it is not certain which are newer")
 	}
 }
 
@@ -83,13 +83,13 @@ func (r *Recovery) suspendDeletion(p *repairPlan) {
 		why := fmt.Sprintf("the metadata is older than the logs, and %s is missing, damaged or out of date", strings.Join(names, ", "))
 		for _, t := range p.topics {
 			if !t.guessed {
-				r.keepAtLeast(t, keepEverything, why)
+				r.raiseRetentionToAtLeast(t, keepEverything, why)
 			}
 		}
 	}
 	for _, part := range p.partitions {
 		if r.rescan && part.tiered && !part.manifestKnown {
-			r.keepAtLeast(part.topic, keepEverything, "its manifest in the object store may hold newer configs, but could not be read")
+			r.raiseRetentionToAtLeast(part.topic, keepEverything, "its manifest in the object store may hold newer configs, but could not be read")
 		}
 	}
 }
@@ -143,8 +143,8 @@ type configOverride struct {
 	was string
 }
 
-// keepAtLeast overrides the configs under which a topic would keep less than want.
-func (r *Recovery) keepAtLeast(t *checkpointTopic, want retentionLimits, why string) {
+// raiseRetentionToAtLeast overrides the configs under which a topic would keep less than want.
+func (r *Recovery) raiseRetentionToAtLeast(t *checkpointTopic, want retentionLimits, why string) {
 	if cluster.IsInternalTopic(t.Name) {
 		return // compaction keeps all that the coordinators need
 	}

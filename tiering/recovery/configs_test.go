@@ -53,7 +53,7 @@ func TestConfigsOfMetadataAndManifest(t *testing.T) {
 			if c.uploads {
 				part.manifest.RemoteEnd, part.segments = 10, make([]request.RestoredSegment, 1)
 			}
-			r.learnFromManifests(&repairPlan{topics: map[string]*checkpointTopic{"t": one}, partitions: []*partitionPlan{part}})
+			r.applyManifestDeletionsAndConfigs(&repairPlan{topics: map[string]*checkpointTopic{"t": one}, partitions: []*partitionPlan{part}})
 			require.Equal(t, c.want, one.Configs)
 			require.Equal(t, c.warns, len(one.overrides) > 0)
 			require.Equal(t, c.own, own, "the image's map is unchanged")

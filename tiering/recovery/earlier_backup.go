@@ -13,13 +13,13 @@ import (
 type earlierBackup struct {
 	*backup.Backup
 	// settled is what the later clusters have recovered or deleted.
-	settled markSet
+	settled exclusionSet
 }
 
-type markSet map[image.Exclusion]bool
+type exclusionSet map[image.Exclusion]bool
 
-func (m markSet) with(more []image.Exclusion) markSet {
-	all := make(markSet, len(m)+len(more))
+func (m exclusionSet) with(more []image.Exclusion) exclusionSet {
+	all := make(exclusionSet, len(m)+len(more))
 	for mark := range m {
 		all[mark] = true
 	}

@@ -220,7 +220,7 @@ func (s *Service) restoreTopics(ctx context.Context, j *job, p *planner) error {
 			})
 		}
 	}
-	work.Go(func() error { return s.restoreQueues(workCtx, j, p.queues) })
+	work.Go(func() error { return s.restoreSharePartitions(workCtx, j, p.queues) })
 	if err := work.Wait(); err != nil {
 		return err
 	}
@@ -240,8 +240,8 @@ func (s *Service) restoreTopics(ctx context.Context, j *job, p *planner) error {
 	return s.cfg.CatchUp(ctx)
 }
 
-// restoreQueues raises the format level that share groups need, and restores their per-partition state.
-func (s *Service) restoreQueues(ctx context.Context, j *job, groups map[string][]group.StoredQueue) error {
+// restoreSharePartitions raises the format level that share groups need, and restores their per-partition state.
+func (s *Service) restoreSharePartitions(ctx context.Context, j *job, groups map[string][]group.StoredQueue) error {
 	if len(groups) == 0 {
 		return nil
 	}
@@ -297,7 +297,7 @@ func (s *Service) restorePartition(ctx context.Context, j *job, p *planner, t *f
 // correctManifests deletes the manifests that mark a restored topic as deleted, and supersedes a manifest that lists lost
 // records. From such a manifest a leader would conclude that the store is newer than the metadata.
 func (s *Service) correctManifests(ctx context.Context, w manifest.Writer, t *foundTopic, part *scannedPartition, epoch cluster.LeaderEpoch) error {
-	if err := removeFinalManifests(ctx, w, part.tp); err != nil || len(part.lost) == 0 {
+	if err := removeDeletionMarkerManifests(ctx, w, part.tp); err != nil || len(part.lost) == 0 {
 		return err
 	}
 	if err := s.cfg.CatchUp(ctx); err != nil {
@@ -326,9 +326,9 @@ func (s *Service) correctManifests(ctx context.Context, w manifest.Writer, t *fo
 	return err
 }
 
-// removeFinalManifests deletes the manifests that mark a partition as deleted. It lists them again,
+// removeDeletionMarkerManifests deletes the manifests that mark a partition as deleted. It lists them again,
 // since the sweeper may have written one after the scan. The sweeper itself deletes any later one.
-func removeFinalManifests(ctx context.Context, w manifest.Writer, tp cluster.TopicPartition) error {
+func removeDeletionMarkerManifests(ctx context.Context, w manifest.Writer, tp cluster.TopicPartition) error {
 	for {
 		m, err := w.Latest(ctx, tp)
 		if err != nil && !errors.Is(err, manifest.ErrCorrupt) {

@@ -33,8 +33,8 @@ const (
 	comparisonPendingFile = "comparison-pending"
 	// methodCompare asks another broker to compare its metadata with the store.
 	methodCompare = "recovery.compare"
-	// roundPause is the time between a Guard's rounds while a comparison with the store is pending.
-	roundPause = 100 * time.Millisecond
+	// storeComparisonInterval is the time between a Guard's rounds while a comparison with the store is pending.
+	storeComparisonInterval = 100 * time.Millisecond
 
 	causeClaimRecordRemoved = "remote-claim.json was removed"
 	causeForeignClaim       = "the store has a claim from a process that never ran on this disk"
@@ -77,12 +77,12 @@ type Guard struct {
 func StartGuard(ctx context.Context, cfg GuardConfig) (*Guard, error) {
 	g := &Guard{cfg: cfg, raised: make(chan struct{}, 1), notified: map[cluster.BrokerID]cluster.BrokerEpoch{}, comparisons: storeComparisons{}}
 	if cause := g.reasonToCompareAtStart(ctx); cause != "" {
-		if err := g.requireComparison(cause); err != nil {
+		if err := g.blockWritesUntilStoreCompared(cause); err != nil {
 			return nil, err
 		}
 	}
 	peer.Handle(cfg.Mesh, methodCompare, peer.InterBroker, func(_ context.Context, from peer.Identity, _ struct{}) (bool, error) {
-		return true, g.requireComparison(fmt.Sprintf("broker %d has found the store ahead", from.Node))
+		return true, g.blockWritesUntilStoreCompared(fmt.Sprintf("broker %d has found the store ahead", from.Node))
 	})
 	ctx, g.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	g.done.Go(func() { g.run(ctx) })
@@ -113,8 +113,8 @@ func (g *Guard) reasonToCompareAtStart(ctx context.Context) string {
 	return ""
 }
 
-// requireComparison withholds every tiered partition until it is compared, even if the file cannot be written.
-func (g *Guard) requireComparison(cause string) error {
+// blockWritesUntilStoreCompared withholds every tiered partition until it is compared, even if the file cannot be written.
+func (g *Guard) blockWritesUntilStoreCompared(cause string) error {
 	g.causeMu.Lock()
 	defer g.causeMu.Unlock()
 	if !g.active.Load() {
@@ -222,14 +222,14 @@ func (g *Guard) run(ctx context.Context) {
 	for {
 		var next <-chan time.Time
 		if g.active.Load() {
-			next = time.After(roundPause)
+			next = time.After(storeComparisonInterval)
 		}
 		select {
 		case <-ctx.Done():
 			return
 		case <-lost: // the store may have been down or slow at the start
 			if lost = nil; g.cfg.Ownership.FoundDiskCopyAtStart() && g.cfg.Metadata.Image().Clustered() {
-				if err := g.requireComparison(causeForeignClaim); err != nil {
+				if err := g.blockWritesUntilStoreCompared(causeForeignClaim); err != nil {
 					g.cfg.Logger.Warn("the pending comparison with the object store could not be recorded", "err", err)
 				}
 			}

@@ -69,7 +69,7 @@ func (p *planner) planConfigs(t *foundTopic) (replication int, diffs []ConfigDif
 		return replication, diffs // the topic was deleted in this cluster, so its defaults are unchanged
 	}
 	now := config.Layers{Topic: own, Cluster: p.defaults, Static: p.static, TieredByDefault: t.TieredByDefault}
-	was, known := formerLayers(now, p.snapshotOf(t), t.saved)
+	was, known := lostClusterConfigLayers(now, p.snapshotOf(t), t.saved)
 	was.MinISRByDefault, now.MinISRByDefault = config.DefaultMinISR(cmp.Or(t.Replication, replication)), config.DefaultMinISR(replication)
 	inherited := differences(was, now, known, replication, whyUsesNewDefault)
 	if !configsAreValid(now, inherited) && configsAreValid(was, nil) {
@@ -93,8 +93,8 @@ func (p *planner) snapshotOf(t *foundTopic) *backup.Snapshot {
 	return nil
 }
 
-// listInheritors lists what the restored broker configs change for the topics that this cluster has.
-func (p *planner) listInheritors() {
+// listTopicsInheritingRestoredConfigs lists what the restored broker configs change for the topics that this cluster has.
+func (p *planner) listTopicsInheritingRestoredConfigs() {
 	if p.plan.Inheritors = nil; !p.recoversAll {
 		return
 	}
@@ -131,9 +131,9 @@ func (p *planner) replanWithoutConfigs(refused []request.ConfigOp) {
 	p.warnOfDifferences()
 }
 
-// formerLayers returns a topic's config layers in its lost cluster. known reports
+// lostClusterConfigLayers returns a topic's config layers in its lost cluster. known reports
 // whether the store has a key's old value.
-func formerLayers(now config.Layers, s *backup.Snapshot, t *backup.Topic) (was config.Layers, known func(config.Key) bool) {
+func lostClusterConfigLayers(now config.Layers, s *backup.Snapshot, t *backup.Topic) (was config.Layers, known func(config.Key) bool) {
 	was = config.Layers{Topic: now.Topic, TieredByDefault: now.TieredByDefault}
 	if s != nil && s.TopicDefaults != nil {
 		was.Static = s.TopicDefaults
@@ -167,7 +167,7 @@ func differences(was, now config.Layers, known func(config.Key) bool, replicatio
 		switch offered := values[v.Name]; {
 		case v.Source == config.SourceTopic || len(v.Key.Synonyms) == 0:
 			continue
-		case !known(v.Key) && decidesDeletion(v.Name):
+		case !known(v.Key) && configAffectsDeletion(v.Name):
 			d = ConfigDifference{Key: v.Name, Now: offered, Unknown: true}
 		case !known(v.Key) || offered == v.Value:
 			continue
@@ -193,7 +193,7 @@ func valuesOf(l config.Layers) map[string]string {
 	return values
 }
 
-func decidesDeletion(key string) bool {
+func configAffectsDeletion(key string) bool {
 	return slices.Contains([]string{policyKey, "retention.ms", "retention.bytes", "max.compaction.lag.ms"}, key)
 }
 
@@ -227,7 +227,7 @@ func (p *planner) warnOfDifferences() {
 			add(t.Name, d.text())
 		}
 	}
-	p.listInheritors()
+	p.listTopicsInheritingRestoredConfigs()
 	for _, t := range p.plan.Inheritors {
 		for _, d := range t.Differences {
 			add(t.Name, fmt.Sprintf("the restored default %s=%s in place of %s", d.Key, d.Now, d.Was))

@@ -23,7 +23,7 @@ func (p *planner) planOffsets() {
 		tp    cluster.TopicPartition
 	}
 	taken, leftOut := map[position]bool{}, map[string]bool{}
-	later := markSet{}.with(p.img.RecoveryExclusions()) // what the clusters after b's have recovered or deleted
+	later := exclusionSet{}.with(p.img.RecoveryExclusions()) // what the clusters after b's have recovered or deleted
 	for _, b := range p.backups {
 		if b.Generation >= p.generation {
 			continue
@@ -32,7 +32,7 @@ func (p *planner) planOffsets() {
 			// take returns the topic of a position that is to be restored from this object, or nil.
 			take := func(id string, topic backup.TopicID, partition int32, share bool) *foundTopic {
 				t, at := byID[topic], position{id, cluster.TopicPartition{Topic: cluster.TopicID(topic), Partition: partition}}
-				if t == nil || partition >= t.Partitions || taken[at] || !t.takesPositionsFrom(&b, share) {
+				if t == nil || partition >= t.Partitions || taken[at] || !t.restoresGroupOffsetsFrom(&b, share) {
 					return nil
 				}
 				if taken[at] = true; later[image.GroupExclusion(id)] {
@@ -42,7 +42,7 @@ func (p *planner) planOffsets() {
 				p.plan.OffsetsMs = max(p.plan.OffsetsMs, offsets.CreatedMs)
 				return t
 			}
-			p.planPositions(offsets.Groups, offsets.Queues, take)
+			p.planGroupOffsetsAndShareState(offsets.Groups, offsets.Queues, take)
 		}
 		if b.Snapshot != nil {
 			later = later.with(b.Snapshot.Settled)
@@ -54,17 +54,17 @@ func (p *planner) planOffsets() {
 	}
 }
 
-// takesPositionsFrom reports whether to restore the topic's committed offsets (or, if share is set, its share group state) from
+// restoresGroupOffsetsFrom reports whether to restore the topic's committed offsets (or, if share is set, its share group state) from
 // b. For a deleted topic only share group state is restored, from the cluster that deleted it.
-func (t *foundTopic) takesPositionsFrom(b *backup.Backup, share bool) bool {
+func (t *foundTopic) restoresGroupOffsetsFrom(b *backup.Backup, share bool) bool {
 	if t.deletedMs != 0 {
 		return share && b.Snapshot != nil && b.Snapshot.ClusterID == t.clusterID
 	}
 	return t.backup == nil || t.backup.Generation <= b.Generation
 }
 
-// planPositions plans the offsets and queues of one object for which take returns a topic.
-func (p *planner) planPositions(groups []backup.Group, queues []backup.Queue, take func(string, backup.TopicID, int32, bool) *foundTopic) {
+// planGroupOffsetsAndShareState plans the offsets and queues of one object for which take returns a topic.
+func (p *planner) planGroupOffsetsAndShareState(groups []backup.Group, queues []backup.Queue, take func(string, backup.TopicID, int32, bool) *foundTopic) {
 	for _, g := range groups {
 		for _, o := range g.Offsets {
 			if t := take(g.ID, o.Topic, o.Partition, false); t != nil {
@@ -77,14 +77,14 @@ func (p *planner) planPositions(groups []backup.Group, queues []backup.Queue, ta
 	}
 	for _, q := range queues {
 		if take(q.Group, q.Topic, q.Partition, true) != nil {
-			p.planQueue(q.Stored())
+			p.planSharePartitionRestore(q.Stored())
 		}
 	}
 }
 
-// planQueue truncates a share group's queue at its partition's end. An unset start offset becomes
+// planSharePartitionRestore truncates a share group's queue at its partition's end. An unset start offset becomes
 // the log start: the lost cluster may have set it later, and left any record unfinished.
-func (p *planner) planQueue(q group.StoredQueue) {
+func (p *planner) planSharePartitionRestore(q group.StoredQueue) {
 	part := p.partition(cluster.TopicPartition{Topic: q.Topic, Partition: q.Partition})
 	if q.Check() != nil || q.Start == cluster.NoOffset {
 		q.Start, q.Runs = part.start, nil

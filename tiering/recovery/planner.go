@@ -41,7 +41,7 @@ type planner struct {
 	generation     uint64
 	earlierBackups []earlierBackup
 	// settled is what this cluster and those of the earlier backups have recovered or deleted.
-	settled markSet
+	settled exclusionSet
 
 	plan   Plan
 	topics []*foundTopic

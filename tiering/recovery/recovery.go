@@ -133,7 +133,7 @@ func (r *Recovery) Run(ctx context.Context, store objstore.Store, o Options) (re
 	if !r.behind && len(r.cfg.Metadata.Image().TopicsWithHold(cluster.HoldOffline)) > 0 {
 		return false, nil // `tier recover` has yet to finish (V9)
 	}
-	holes := r.hasHoles()
+	holes := r.hasTieredOffsetGaps()
 	if !r.behind && !holes && !o.Rescan && !r.storeIsAhead(ctx, store) {
 		return false, nil
 	}
@@ -144,7 +144,7 @@ func (r *Recovery) Run(ctx context.Context, store objstore.Store, o Options) (re
 	}
 	r.rescan = o.Rescan
 	p := r.planTopics()
-	storeErr := r.planTier(ctx, store, p)
+	storeErr := r.planRemoteSegmentRestore(ctx, store, p)
 	r.suspendDeletion(p)
 	lost, outrun, unverified := p.losses(), p.foldersBehindStore(), p.unverifiedFolders()
 	switch {
@@ -159,7 +159,7 @@ func (r *Recovery) Run(ctx context.Context, store objstore.Store, o Options) (re
 	case len(outrun) > 0 && o.Rescan:
 		return false, fmt.Errorf("%w: %s has later records or log start offsets that do not continue the local logs. To give up the local records and follow the store, move these folders out of log.dirs and start again: %s",
 			ErrIncomplete, store.Location(), strings.Join(outrun, " "))
-	case len(lost) > 0 && r.behind || p.losesCompacted():
+	case len(lost) > 0 && r.behind || p.losesCompactedRecords():
 		return false, fmt.Errorf("%w: neither the logs nor %s have %s. Restore the objects or a newer metadata.log.dir and start again",
 			ErrIncomplete, store.Location(), firstFew(lost))
 	}
@@ -196,9 +196,9 @@ func firstFew(all []string) string {
 	return fmt.Sprintf("%s and %d more ranges", strings.Join(all[:few], ", "), len(all)-few)
 }
 
-// hasHoles reports whether there is a gap between a partition's remote segments and its local log (I4), or
+// hasTieredOffsetGaps reports whether there is a gap between a partition's remote segments and its local log (I4), or
 // an interrupted repair restored only some of the compacted objects.
-func (r *Recovery) hasHoles() bool {
+func (r *Recovery) hasTieredOffsetGaps() bool {
 	img := r.cfg.Metadata.Image()
 	for tp, f := range r.survey.Folders {
 		t, _, exists := img.Partition(tp)

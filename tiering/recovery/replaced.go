@@ -28,9 +28,9 @@ type unlistedObjects struct {
 	staying int
 }
 
-// classifyUnlisted finds the unreferenced objects that compaction has replaced. If thorough is set, it
+// classifyUnreferencedObjects finds the unreferenced objects that compaction has replaced. If thorough is set, it
 // verifies each replacement in full before it marks the objects that it covers for deletion.
-func (p *scannedPartition) classifyUnlisted(ctx context.Context, w manifest.Writer, known watch.Catalog, thorough bool, alive func()) error {
+func (p *scannedPartition) classifyUnreferencedObjects(ctx context.Context, w manifest.Writer, known watch.Catalog, thorough bool, alive func()) error {
 	unnamed := maps.Clone(p.sizes)
 	for _, s := range p.segments {
 		delete(unnamed, s.Key)
@@ -63,7 +63,7 @@ func (p *scannedPartition) classifyUnlisted(ctx context.Context, w manifest.Writ
 		if err == nil {
 			err = p.collectReplaced(ctx, w, rewrite, under[i], alive)
 		}
-		if !errors.Is(err, objstore.ErrArchived) && p.skipDamage(err) != nil {
+		if !errors.Is(err, objstore.ErrArchived) && p.recordAndIgnoreDamageError(err) != nil {
 			return err
 		}
 	}

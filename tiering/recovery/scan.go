@@ -97,7 +97,7 @@ func (s *Service) scanStore(ctx context.Context, j *job, owner location.Owner, t
 				if p.manifest != nil && len(names) > 0 && !isNamed(names, p.manifest.TopicName, id) && !exists {
 					return nil
 				}
-				return p.classifyUnlisted(ctx, w, known, thorough, func() { j.advance(0, 0) })
+				return p.classifyUnreferencedObjects(ctx, w, known, thorough, func() { j.advance(0, 0) })
 			})
 		}
 	}
@@ -163,7 +163,7 @@ func (p *scannedPartition) readManifests(ctx context.Context, w manifest.Writer)
 			return nil
 		}
 		p.manifestDamaged = true
-		if err := p.skipDamage(err); err != nil {
+		if err := p.recordAndIgnoreDamageError(err); err != nil {
 			return err
 		}
 	}
@@ -180,10 +180,10 @@ func (p *scannedPartition) readObjects(ctx context.Context, w manifest.Writer, k
 		last := p.segments[len(p.segments)-1]
 		x, err := segmentobject.ReadIndex(ctx, w.Store, last.Key, last.Object)
 		if err == nil {
-			p.producer = highestProducer(x)
+			p.producer = highestProducerID(x)
 			break
 		}
-		if err := p.skipDamage(err); err != nil {
+		if err := p.recordAndIgnoreDamageError(err); err != nil {
 			return err
 		}
 		delete(p.sizes, last.Key)
@@ -206,11 +206,11 @@ func (p *scannedPartition) readObjects(ctx context.Context, w manifest.Writer, k
 	return nil
 }
 
-func highestProducer(x *segmentobject.Index) (highest cluster.ProducerID) {
+func highestProducerID(x *segmentobject.Index) (highest cluster.ProducerID) {
 	producers := producerstate.New(producerstate.Config{})
 	_ = producers.Load(x.ProducerSnapshot(), time.Time{}) // if the snapshot is missing, producerIDGap makes up for it
 	for _, e := range producers.Entries() {
-		if e.ProducerID < plausibleGapsMax*plausibleGapsMax*producerIDGap {
+		if e.ProducerID < counterJumpFactorMax*counterJumpFactorMax*producerIDGap {
 			highest = max(highest, e.ProducerID)
 		}
 	}

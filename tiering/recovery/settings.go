@@ -27,7 +27,7 @@ type savedSettings struct {
 // unrecoveredSettings merges the earlier backups, without what a later cluster has set or deleted (V11).
 func (p *planner) unrecoveredSettings() (s savedSettings) {
 	s.configs = map[string]map[string]string{}
-	taken := markSet{}
+	taken := exclusionSet{}
 	for row := range p.img.Access().Rows() {
 		taken[image.RowExclusion(row)] = true
 	}
@@ -36,12 +36,12 @@ func (p *planner) unrecoveredSettings() (s savedSettings) {
 		for id, saved := range l.Snapshot.GroupConfigs {
 			s.addConfigs(id, saved, p.img.GroupConfig(id), l.settled)
 		}
-		found := markSet{} // a user's credentials are several rows with one mark
+		found := exclusionSet{} // a user's credentials are several rows with one mark
 		lacks := func(m image.Exclusion) bool {
 			found[m] = true
 			return !taken[m] && !l.settled[m]
 		}
-		for _, row := range withoutRevoked(p.savedAccessRows(l), l.settled) {
+		for _, row := range withoutDeletedACLs(p.savedAccessRows(l), l.settled) {
 			if lacks(image.RowExclusion(row)) {
 				s.rows = append(s.rows, row)
 			}
@@ -61,8 +61,8 @@ func (p *planner) unrecoveredSettings() (s savedSettings) {
 	return s
 }
 
-// withoutRevoked drops the ACLs that a later cluster's deletions would have matched.
-func withoutRevoked(rows []access.Row, settled markSet) []access.Row {
+// withoutDeletedACLs drops the ACLs that a later cluster's deletions would have matched.
+func withoutDeletedACLs(rows []access.Row, settled exclusionSet) []access.Row {
 	tables, _ := access.Tables{}.Apply(rows) // cannot fail: savedAccessRows has validated each row
 	revoked := map[access.Row]bool{}
 	for m := range settled {
@@ -75,7 +75,7 @@ func withoutRevoked(rows []access.Row, settled markSet) []access.Row {
 	return slices.DeleteFunc(rows, func(r access.Row) bool { return revoked[r] })
 }
 
-func (s *savedSettings) addConfigs(group string, saved, own map[string]string, settled markSet) {
+func (s *savedSettings) addConfigs(group string, saved, own map[string]string, settled exclusionSet) {
 	for key, value := range saved {
 		_, later := s.configs[group][key]
 		if _, set := own[key]; set || later || settled[image.ConfigExclusion(group, key)] {

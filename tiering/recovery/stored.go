@@ -41,8 +41,8 @@ func isDamage(err error) bool {
 	return errors.Is(err, manifest.ErrCorrupt) || errors.Is(err, segmentobject.ErrCorrupt) || errors.Is(err, objstore.ErrNotFound)
 }
 
-// skipDamage notes and drops an error about a damaged or missing object.
-func (s *storedPartition) skipDamage(err error) error {
+// recordAndIgnoreDamageError notes and drops an error about a damaged or missing object.
+func (s *storedPartition) recordAndIgnoreDamageError(err error) error {
 	if !isDamage(err) {
 		return err
 	}
@@ -92,7 +92,7 @@ func (s *storedPartition) readFooters(ctx context.Context, w manifest.Writer, kn
 		}
 		x, err := segmentobject.OpenIndex(ctx, w.Store, key, size)
 		if err != nil {
-			if err := s.skipDamage(err); err != nil {
+			if err := s.recordAndIgnoreDamageError(err); err != nil {
 				return err
 			}
 			s.unusableEnd = max(s.unusableEnd, base+1)

@@ -51,9 +51,9 @@ type partitionPlan struct {
 	segmentChain
 }
 
-// planTier reads the store for every partition that may have objects. After an
+// planRemoteSegmentRestore reads the store for every partition that may have objects. After an
 // error the plan still holds what was found.
-func (r *Recovery) planTier(ctx context.Context, store objstore.Store, p *repairPlan) error {
+func (r *Recovery) planRemoteSegmentRestore(ctx context.Context, store objstore.Store, p *repairPlan) error {
 	planned := map[*checkpointTopic]int32{}
 	for _, t := range p.topics {
 		planned[t] = t.Partitions
@@ -84,7 +84,7 @@ func (r *Recovery) planTier(ctx context.Context, store objstore.Store, p *repair
 	}
 	w := manifest.Writer{Store: store, Layout: manifest.Layout{Store: store.Location(), Location: owner.LocationID}}
 	err = r.scanAll(ctx, w, p.partitions)
-	r.learnFromManifests(p)
+	r.applyManifestDeletionsAndConfigs(p)
 	var added []*partitionPlan // partitions that only the manifests tell of
 	for _, t := range p.topics {
 		for n := planned[t]; n < t.Partitions; n++ {
@@ -228,7 +228,7 @@ func (r *Recovery) readManifest(ctx context.Context, w manifest.Writer, part *pa
 		end, _, err := r.logEnd(part)
 		part.unverified = err != nil || end > uploaded
 	}
-	return part.skipDamage(err)
+	return part.recordAndIgnoreDamageError(err)
 }
 
 // agreesWithLog reports whether an object matches the local log (V3). A local segment is deleted once an

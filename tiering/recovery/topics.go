@@ -105,8 +105,8 @@ func (r *Recovery) guessTopic(name string, id cluster.TopicID) *checkpointTopic 
 	return t
 }
 
-// learnFromManifests takes deletions and newer configs from the store.
-func (r *Recovery) learnFromManifests(p *repairPlan) {
+// applyManifestDeletionsAndConfigs takes deletions and newer configs from the store.
+func (r *Recovery) applyManifestDeletionsAndConfigs(p *repairPlan) {
 	byTopic := map[*checkpointTopic][]*partitionPlan{}
 	for _, part := range p.partitions {
 		t, m := part.topic, part.manifest

@@ -83,8 +83,8 @@ func (l *Log) index(ctx context.Context, seg catalog.Segment) (*segmentobject.In
 	return l.indexFromRange(ctx, seg, indexKey(seg))
 }
 
-// indexToRead returns an object's index for a caller that reads batches next. It downloads a small object whole.
-func (l *Log) indexToRead(ctx context.Context, seg catalog.Segment) (*segmentobject.Index, error) {
+// loadIndexForBatchRead returns an object's index for a caller that reads batches next. It downloads a small object whole.
+func (l *Log) loadIndexForBatchRead(ctx context.Context, seg catalog.Segment) (*segmentobject.Index, error) {
 	if key, whole := l.wholeObjectKey(seg); whole {
 		return l.indexFromRange(ctx, seg, key)
 	}
@@ -144,8 +144,8 @@ func (l *Log) loadIndex(ctx context.Context, seg catalog.Segment, key rangecache
 // backgroundIndexLoadsMax bounds the indexes that are loaded in the background at a time.
 const backgroundIndexLoadsMax = 4
 
-// loadIndexLater brings an index into memory in the background, unless too many are on their way.
-func (l *Log) loadIndexLater(tp cluster.TopicPartition, seg catalog.Segment) {
+// loadIndexInBackground brings an index into memory in the background, unless too many are on their way.
+func (l *Log) loadIndexInBackground(tp cluster.TopicPartition, seg catalog.Segment) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closed || l.loading[seg.ID] || len(l.loading) >= backgroundIndexLoadsMax {

@@ -26,7 +26,7 @@ func (l *Log) OffsetForTimestamp(ctx context.Context, tp cluster.TopicPartition,
 			var err error
 			end = seg.End
 			return retryIfCacheDamaged(func(final bool) error {
-				found, err = l.timestampIn(ctx, seg, ts, from, final)
+				found, err = l.findTimestampInSegment(ctx, seg, ts, from, final)
 				return err
 			})
 		})
@@ -41,9 +41,9 @@ func (l *Log) OffsetForTimestamp(ctx context.Context, tp cluster.TopicPartition,
 	}
 }
 
-func (l *Log) timestampIn(ctx context.Context, seg catalog.Segment, ts int64, from cluster.Offset, final bool) (partition.TimestampOffset, error) {
+func (l *Log) findTimestampInSegment(ctx context.Context, seg catalog.Segment, ts int64, from cluster.Offset, final bool) (partition.TimestampOffset, error) {
 	none := partition.TimestampOffset{}
-	x, err := l.indexToRead(ctx, seg)
+	x, err := l.loadIndexForBatchRead(ctx, seg)
 	if err != nil {
 		return none, err
 	}
@@ -129,7 +129,7 @@ func (l *Log) EpochEnd(tp cluster.TopicPartition, epoch cluster.LeaderEpoch) (cl
 	}
 	x := l.indexes.get(seg.ID)
 	if x == nil {
-		l.loadIndexLater(tp, seg)
+		l.loadIndexInBackground(tp, seg)
 		return none, cluster.NoOffset, false
 	}
 	return leaderepoch.FromEntries(x.Epochs()).EndOffset(epoch, seg.End)

@@ -54,7 +54,7 @@ type foundObject struct {
 
 // ReachableEnd implements partition.RemoteLog (R7, R13).
 func (l *Log) ReachableEnd(tp cluster.TopicPartition, from cluster.Offset) cluster.Offset {
-	end := l.foundEnd(tp, from)
+	end := l.confirmedObjectsEndOffset(tp, from)
 	for _, s := range l.bad.damaged(tp) {
 		if s.Repairable() && s.End > from {
 			end = min(end, max(from, s.Base))
@@ -82,9 +82,9 @@ func (l *Log) Recheck(ctx context.Context, tp cluster.TopicPartition, from, to c
 	}
 }
 
-// foundEnd returns the end of the objects that this broker has found. In a cluster it starts
+// confirmedObjectsEndOffset returns the end of the objects that this broker has found. In a cluster it starts
 // to look up those that it has not seen yet, so a later call returns more.
-func (l *Log) foundEnd(tp cluster.TopicPartition, from cluster.Offset) cluster.Offset {
+func (l *Log) confirmedObjectsEndOffset(tp cluster.TopicPartition, from cluster.Offset) cluster.Offset {
 	sum, _ := l.summary(tp)
 	if from = max(from, sum.LogStart); from >= sum.RemoteEnd || !l.cfg.Clustered() {
 		return sum.RemoteEnd

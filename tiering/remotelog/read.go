@@ -115,7 +115,7 @@ func (l *Log) readSegment(ctx context.Context, reader *reader, seg catalog.Segme
 		if sequential && rd.Offset == seg.Base {
 			l.recordCacheWait(reader, seg, 0, 1) // waiting for the index also counts as waiting for the store
 		}
-		x, err := l.indexToRead(ctx, seg)
+		x, err := l.loadIndexForBatchRead(ctx, seg)
 		if err != nil {
 			return nil, none, err
 		}
@@ -223,7 +223,7 @@ func (r *objectRead) find(w *batchWalker, wanted func(batchHeader) bool) (batchH
 	for {
 		b, err := w.next()
 		switch {
-		case errors.Is(err, errBeyondView):
+		case errors.Is(err, errPastLoadedChunks):
 			if err := r.extendView(w.position, w.position+recordbatch.HeaderBytes); err != nil {
 				return batchHeader{}, err
 			}

@@ -83,7 +83,7 @@ func (l *Log) Start() {
 			case <-l.ctx.Done():
 				return
 			case <-ticker.C:
-				l.dropRetired()
+				l.evictObjectsNoLongerLive()
 			}
 		}
 	})
@@ -95,8 +95,8 @@ func (l *Log) CatalogChanged(tp cluster.TopicPartition) {
 	l.lookUpReplacements(tp)
 }
 
-// dropRetired evicts the objects that are no longer live. If the catalog fails, the next call tries again.
-func (l *Log) dropRetired() {
+// evictObjectsNoLongerLive evicts the objects that are no longer live. If the catalog fails, the next call tries again.
+func (l *Log) evictObjectsNoLongerLive() {
 	cached := map[cluster.SegmentID]bool{}
 	for _, id := range slices.Concat(l.cfg.Cache.Objects(), l.indexes.ids()) {
 		cached[id] = true

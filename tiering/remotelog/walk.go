@@ -88,8 +88,8 @@ type batchHeader struct {
 
 func (b batchHeader) end() int64 { return b.position + b.bytes }
 
-// errBeyondView means that the next batch header is not wholly in the loaded chunks.
-var errBeyondView = errors.New("past the chunks at hand")
+// errPastLoadedChunks means that the next batch header is not wholly in the loaded chunks.
+var errPastLoadedChunks = errors.New("past the chunks at hand")
 
 // errMalformed tells that there is no batch where one should be.
 var errMalformed = errors.New("no record batch where one should be")
@@ -122,7 +122,7 @@ func (w *batchWalker) next() (batchHeader, error) {
 		return batchHeader{}, fmt.Errorf("%w: position %d", errMalformed, w.position)
 	}
 	if w.position+recordbatch.HeaderBytes > w.v.end {
-		return batchHeader{}, errBeyondView
+		return batchHeader{}, errPastLoadedChunks
 	}
 	h, err := w.header()
 	if err != nil {

@@ -66,8 +66,8 @@ func (r *Repairer) shareFindings() {
 	r.exchangeFindings(false)
 }
 
-// hostedBy returns the findings in partitions of which a broker has a replica.
-func (r *Repairer) hostedBy(broker cluster.BrokerID, all []remotelog.Finding) []remotelog.Finding {
+// findingsForBrokerReplicas returns the findings in partitions of which a broker has a replica.
+func (r *Repairer) findingsForBrokerReplicas(broker cluster.BrokerID, all []remotelog.Finding) []remotelog.Finding {
 	img := r.cfg.Image()
 	return slices.DeleteFunc(slices.Clone(all), func(f remotelog.Finding) bool {
 		_, p, ok := img.Partition(f.Partition)
@@ -78,7 +78,7 @@ func (r *Repairer) hostedBy(broker cluster.BrokerID, all []remotelog.Finding) []
 // exchangeFindings calls the brokers that lack some findings. At a start it calls all running brokers.
 func (r *Repairer) exchangeFindings(starting bool) {
 	peer.AskAll(slices.All(r.cfg.Image().Brokers()), func(_ int, b *image.Broker) {
-		news := r.hostedBy(b.ID, r.last)
+		news := r.findingsForBrokerReplicas(b.ID, r.last)
 		told, _ := r.acknowledged.LoadOrStore(b.ID, []remotelog.Finding(nil))
 		if b.ID == r.cfg.Self || slices.Equal(news, told.([]remotelog.Finding)) && (!starting || b.Fenced) {
 			return
@@ -95,7 +95,7 @@ func (r *Repairer) exchangeFindings(starting bool) {
 }
 
 func (r *Repairer) handleExchange(ctx context.Context, from peer.Identity, theirs []remotelog.Finding) ([]remotelog.Finding, error) {
-	return r.hostedBy(from.Node, r.findings()), r.addPeerFindings(ctx, theirs)
+	return r.findingsForBrokerReplicas(from.Node, r.findings()), r.addPeerFindings(ctx, theirs)
 }
 
 // addPeerFindings records another broker's findings. It fails if the catalog may not know their segments yet.

@@ -27,7 +27,7 @@ func checkCatalogNotBehind(latest *manifest.Manifest, sum catalog.Summary) error
 // than the manifest: replacements would raise the catalog's generation counter and hide that the metadata is outdated. Once this
 // epoch has written a manifest, it sends no request to the store.
 func (s *Sweeper) CheckCatalog(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch) error {
-	if _, written := s.latestCoverage(tp, epoch); written {
+	if _, written := s.latestManifestCoverage(tp, epoch); written {
 		return nil
 	}
 	layout, err := s.cfg.Ownership.Check(ctx)

@@ -61,9 +61,9 @@ func (s *Sweeper) confirmLeader(ctx context.Context, tp cluster.TopicPartition, 
 	return nil
 }
 
-// confirmDead returns the segments that are safe to delete because they can never become live. It first marks overdue uploads as
+// confirmSegmentsDeletable returns the segments that are safe to delete because they can never become live. It first marks overdue uploads as
 // abandoned in the catalog, since a controller with a different clock may have published them, or still could.
-func (s *Sweeper) confirmDead(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch, due []catalog.Segment) (dead []catalog.Segment, _ error) {
+func (s *Sweeper) confirmSegmentsDeletable(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch, due []catalog.Segment) (dead []catalog.Segment, _ error) {
 	if len(due) == 0 {
 		return nil, nil
 	}
@@ -94,8 +94,8 @@ func (s *Sweeper) confirmDead(ctx context.Context, tp cluster.TopicPartition, ep
 	return dead, nil
 }
 
-// awaitsSweep reports whether the catalog lists the topic as deleted and not yet removed from the store.
-func (s *Sweeper) awaitsSweep(id cluster.TopicID) bool {
+// deletedTopicAwaitsCleanup reports whether the catalog lists the topic as deleted and not yet removed from the store.
+func (s *Sweeper) deletedTopicAwaitsCleanup(id cluster.TopicID) bool {
 	return slices.ContainsFunc(s.cfg.Catalog.DeletedTopics(), func(d catalog.DeletedTopic) bool { return d.Topic == id })
 }
 

@@ -28,19 +28,19 @@ const (
 // tells whether the manifests have omitted a segment for the whole recovery window.
 func (s *Sweeper) deletable(seg catalog.Segment, omitted func(catalog.Segment) bool) bool {
 	now := s.cfg.Now()
-	return seg.Removable(now) && !now.Before(s.graceEnds(seg)) && (seg.State == catalog.Started || omitted(seg))
+	return seg.Removable(now) && !now.Before(s.deletionGracePeriodEnd(seg)) && (seg.State == catalog.Started || omitted(seg))
 }
 
-func (s *Sweeper) graceEnds(seg catalog.Segment) time.Time {
+func (s *Sweeper) deletionGracePeriodEnd(seg catalog.Segment) time.Time {
 	if seg.State == catalog.Started { // no manifest has ever listed this segment
 		return time.UnixMilli(seg.DeadlineMs).Add(s.cfg.DeleteDelay)
 	}
 	return time.UnixMilli(seg.ChangedMs).Add(s.cfg.gracePeriod())
 }
 
-// deleteDead deletes the expired, replaced and abandoned objects of a partition that this broker leads.
+// deleteObsoleteObjects deletes the expired, replaced and abandoned objects of a partition that this broker leads.
 // It returns when the first grace time of those objects ends.
-func (s *Sweeper) deleteDead(ctx context.Context, r Replica, epoch cluster.LeaderEpoch, oldest datedManifest) (next time.Time, _ error) {
+func (s *Sweeper) deleteObsoleteObjects(ctx context.Context, r Replica, epoch cluster.LeaderEpoch, oldest datedManifest) (next time.Time, _ error) {
 	tp := r.TopicPartition()
 	sum, known := s.cfg.Catalog.Summary(tp)
 	left := sum.DeadCount + sum.StartedCount
@@ -50,7 +50,7 @@ func (s *Sweeper) deleteDead(ctx context.Context, r Replica, epoch cluster.Leade
 	if sum.Importing() { // deleteAbandonedImports has a shorter grace time
 		next = s.cfg.Now()
 	}
-	latest, written := s.latestCoverage(tp, epoch)
+	latest, written := s.latestManifestCoverage(tp, epoch)
 	if !written && compacted(r, sum) {
 		s.markManifestOutdated(tp)
 		return s.cfg.Now(), nil // the store's manifest may list objects that this catalog has only as intents (W11)
@@ -71,14 +71,14 @@ func (s *Sweeper) deleteDead(ctx context.Context, r Replica, epoch cluster.Leade
 			if seg.State == catalog.Live {
 				continue
 			}
-			if next = due.Earliest(next, s.graceEnds(seg)); s.deletable(seg, omitted) {
+			if next = due.Earliest(next, s.deletionGracePeriodEnd(seg)); s.deletable(seg, omitted) {
 				batch = append(batch, seg)
 			}
 			if left--; left <= 0 || len(batch) == deleteBatchSize {
 				break
 			}
 		}
-		batch, err := s.confirmDead(ctx, tp, epoch, batch)
+		batch, err := s.confirmSegmentsDeletable(ctx, tp, epoch, batch)
 		if err != nil {
 			return next, err
 		}
@@ -171,7 +171,7 @@ func (s *Sweeper) deleteTopic(ctx context.Context, topic catalog.DeletedTopic) e
 	if err != nil {
 		return err
 	}
-	if err := s.confirmWithCluster(ctx); err != nil || !s.awaitsSweep(topic.Topic) {
+	if err := s.confirmWithCluster(ctx); err != nil || !s.deletedTopicAwaitsCleanup(topic.Topic) {
 		return err
 	}
 	remaining, intents := false, false
@@ -191,12 +191,12 @@ func (s *Sweeper) deleteTopic(ctx context.Context, topic catalog.DeletedTopic) e
 	if remaining || len(failures) > 0 || now.Sub(time.UnixMilli(topic.DeletedMs)) < s.cfg.gracePeriod() {
 		return errors.Join(failures...)
 	}
-	if intents && !s.mayEmptyPrefixes(topic) {
+	if intents && !s.mayClearDeletedTopicPrefixes(topic) {
 		return nil
 	}
 	for n := range topic.Partitions {
 		tp := cluster.TopicPartition{Topic: topic.Topic, Partition: n}
-		if err := s.emptyPrefix(ctx, layout.PartitionPrefix(tp)); err != nil {
+		if err := s.deleteAllUnderPrefix(ctx, layout.PartitionPrefix(tp)); err != nil {
 			return err
 		}
 	}
@@ -225,9 +225,9 @@ func (s *Sweeper) deleteTopic(ctx context.Context, topic catalog.DeletedTopic) e
 	return nil
 }
 
-// mayEmptyPrefixes reports whether to delete everything under a deleted topic's prefixes while uploads may
+// mayClearDeletedTopicPrefixes reports whether to delete everything under a deleted topic's prefixes while uploads may
 // still arrive. That is allowed once, one grace period after the manifests recorded the deletion.
-func (s *Sweeper) mayEmptyPrefixes(topic catalog.DeletedTopic) bool {
+func (s *Sweeper) mayClearDeletedTopicPrefixes(topic catalog.DeletedTopic) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for n := range topic.Partitions {
@@ -245,7 +245,7 @@ func (s *Sweeper) deletePartition(ctx context.Context, layout manifest.Layout, t
 	if _, known := s.cfg.Catalog.Summary(tp); !known {
 		return false, false, nil
 	}
-	since, err := s.ensureFinalManifest(ctx, layout, topic, tp)
+	since, err := s.ensureDeletionMarkerManifest(ctx, layout, topic, tp)
 	if err != nil {
 		return true, false, fmt.Errorf("final manifest of %s: %w", tp, err)
 	}
@@ -269,7 +269,7 @@ func (s *Sweeper) deletePartition(ctx context.Context, layout manifest.Layout, t
 	}
 	if len(batch) > 0 && s.cfg.RecoveryWindow > 0 {
 		// The topic may have been recovered just before the recovery window ended.
-		if err := s.confirmWithCluster(ctx); err != nil || !s.awaitsSweep(tp.Topic) {
+		if err := s.confirmWithCluster(ctx); err != nil || !s.deletedTopicAwaitsCleanup(tp.Topic) {
 			return true, false, err
 		}
 	}
@@ -279,9 +279,9 @@ func (s *Sweeper) deletePartition(ctx context.Context, layout manifest.Layout, t
 	return left, waiting, nil
 }
 
-// ensureFinalManifest makes sure that the last manifest of a partition says that the
+// ensureDeletionMarkerManifest makes sure that the last manifest of a partition says that the
 // topic is deleted, and returns since when it does.
-func (s *Sweeper) ensureFinalManifest(ctx context.Context, layout manifest.Layout, topic catalog.DeletedTopic, tp cluster.TopicPartition) (time.Time, error) {
+func (s *Sweeper) ensureDeletionMarkerManifest(ctx context.Context, layout manifest.Layout, topic catalog.DeletedTopic, tp cluster.TopicPartition) (time.Time, error) {
 	s.mu.Lock()
 	since, ok := s.finals[tp]
 	s.mu.Unlock()
@@ -314,7 +314,7 @@ func (s *Sweeper) ensureFinalManifest(ctx context.Context, layout manifest.Layou
 			return time.Time{}, err
 		}
 		s.counts.manifests.Add(1)
-		if s.confirmWithCluster(ctx) == nil && !s.awaitsSweep(tp.Topic) {
+		if s.confirmWithCluster(ctx) == nil && !s.deletedTopicAwaitsCleanup(tp.Topic) {
 			s.deleteLateManifest(ctx, layout.ManifestKey(tp, m.Version))
 		}
 		since = time.Now()
@@ -325,8 +325,8 @@ func (s *Sweeper) ensureFinalManifest(ctx context.Context, layout manifest.Layou
 	return since, nil
 }
 
-// emptyPrefix deletes everything under a prefix.
-func (s *Sweeper) emptyPrefix(ctx context.Context, prefix string) error {
+// deleteAllUnderPrefix deletes everything under a prefix.
+func (s *Sweeper) deleteAllUnderPrefix(ctx context.Context, prefix string) error {
 	var keys []string
 	for info, err := range s.cfg.Store.List(ctx, prefix, "") {
 		if err != nil {

@@ -55,9 +55,9 @@ type droppedRun struct {
 // modTimePrecision is the coarsest unit of a store's modification times.
 const modTimePrecision = time.Second
 
-// listedHistory builds a manifestHistory from a listing, and computes each manifest's age. storeNow is a
+// manifestHistoryFromListing builds a manifestHistory from a listing, and computes each manifest's age. storeNow is a
 // lower bound of the store's current time. If it is zero, all manifests count as new.
-func listedHistory(list []manifest.ListedManifest, storeNow, now time.Time) *manifestHistory {
+func manifestHistoryFromListing(list []manifest.ListedManifest, storeNow, now time.Time) *manifestHistory {
 	h := &manifestHistory{}
 	for _, m := range list {
 		since := now

@@ -12,7 +12,7 @@ import (
 )
 
 // deleteAbandonedImports deletes what earlier attempts of a running import have uploaded.
-// No manifest is written during an import, so deleteDead would wait for its end (W12).
+// No manifest is written during an import, so deleteObsoleteObjects would wait for its end (W12).
 func (s *Sweeper) deleteAbandonedImports(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch) error {
 	if sum, _ := s.cfg.Catalog.Summary(tp); !sum.Importing() || sum.DeadCount+sum.StartedCount == 0 {
 		return nil
@@ -22,7 +22,7 @@ func (s *Sweeper) deleteAbandonedImports(ctx context.Context, tp cluster.TopicPa
 		if err != nil {
 			return err
 		}
-		if seg.LeaderEpoch < epoch && leftByImport(seg, s.cfg.Now().Add(-s.cfg.DeleteDelay)) {
+		if seg.LeaderEpoch < epoch && mayBeFromAbandonedImport(seg, s.cfg.Now().Add(-s.cfg.DeleteDelay)) {
 			left = append(left, seg)
 		}
 	}
@@ -43,15 +43,15 @@ func (s *Sweeper) deleteAbandonedImports(ctx context.Context, tp cluster.TopicPa
 	if n := len(manifests); n > 0 {
 		left = slices.DeleteFunc(left, func(seg catalog.Segment) bool { return seg.LeaderEpoch <= manifests[n-1].Version.LeaderEpoch })
 	}
-	if left, err = s.confirmDead(ctx, tp, epoch, left[:min(len(left), deleteBatchSize)]); err != nil {
+	if left, err = s.confirmSegmentsDeletable(ctx, tp, epoch, left[:min(len(left), deleteBatchSize)]); err != nil {
 		return err
 	}
 	return s.deleteObjects(ctx, tp, epoch, left)
 }
 
-// leftByImport reports whether a segment may come from an abandoned import of a compacted log, and had
+// mayBeFromAbandonedImport reports whether a segment may come from an abandoned import of a compacted log, and had
 // stopped being live by the given time.
-func leftByImport(seg catalog.Segment, by time.Time) bool {
+func mayBeFromAbandonedImport(seg catalog.Segment, by time.Time) bool {
 	if seg.State == catalog.Started {
 		return seg.DeadlineMs <= by.UnixMilli()
 	}

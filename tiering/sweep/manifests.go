@@ -178,7 +178,7 @@ func (s *Sweeper) writeManifest(ctx context.Context, r Replica, epoch cluster.Le
 	if p.matches(m, sum) {
 		return nil
 	}
-	written, err := w.Write(ctx, p.latest, m, entriesOf(live))
+	written, err := w.Write(ctx, p.latest, m, manifestEntriesOf(live))
 	if _, exists := s.cfg.Topic(tp.Topic); !exists && s.cfg.Clustered() {
 		s.deleteLateManifest(ctx, layout.ManifestKey(tp, m.Version))
 		return nil
@@ -232,7 +232,7 @@ func (s *Sweeper) loadManifests(ctx context.Context, w manifest.Writer, tp clust
 			return nil, err
 		}
 	}
-	p := &manifestState{history: listedHistory(list, storeNow, time.Now())}
+	p := &manifestState{history: manifestHistoryFromListing(list, storeNow, time.Now())}
 	last := list[len(list)-1]
 	if p.latest, err = w.Read(ctx, last.Key); err != nil {
 		if !errors.Is(err, manifest.ErrCorrupt) {
@@ -288,7 +288,7 @@ func compacted(r Replica, sum catalog.Summary) bool {
 	return sum.Generation > 0 || r.Settings().TierCompacted
 }
 
-func entriesOf(live iter.Seq2[catalog.Segment, error]) func(from cluster.Offset) iter.Seq2[manifest.Segment, error] {
+func manifestEntriesOf(live iter.Seq2[catalog.Segment, error]) func(from cluster.Offset) iter.Seq2[manifest.Segment, error] {
 	return func(from cluster.Offset) iter.Seq2[manifest.Segment, error] {
 		return func(yield func(manifest.Segment, error) bool) {
 			for seg, err := range live {
@@ -353,9 +353,9 @@ func (s *Sweeper) nextManifestExpiry(tp cluster.TopicPartition, epoch cluster.Le
 	return due.Never
 }
 
-// dropSuperseded deletes the manifests and runs of a partition that the recovery
+// deleteSupersededManifests deletes the manifests and runs of a partition that the recovery
 // window no longer protects.
-func (s *Sweeper) dropSuperseded(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch, oldest datedManifest) error {
+func (s *Sweeper) deleteSupersededManifests(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch, oldest datedManifest) error {
 	var keys []string
 	s.mu.Lock()
 	p := s.manifests[tp]
@@ -382,8 +382,8 @@ func (s *Sweeper) dropSuperseded(ctx context.Context, tp cluster.TopicPartition,
 	return err
 }
 
-// latestCoverage returns the coverage of this leader epoch's latest durable manifest, if it has one.
-func (s *Sweeper) latestCoverage(tp cluster.TopicPartition, epoch cluster.LeaderEpoch) (manifestCoverage, bool) {
+// latestManifestCoverage returns the coverage of this leader epoch's latest durable manifest, if it has one.
+func (s *Sweeper) latestManifestCoverage(tp cluster.TopicPartition, epoch cluster.LeaderEpoch) (manifestCoverage, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p := s.manifests[tp]

@@ -254,8 +254,8 @@ func (s *Sweeper) sweepOnce(ctx context.Context) {
 			// A failure of one of these steps does not stop the others.
 			oldest, errEdge := s.oldestProtectedManifest(ctx, tp, epoch)
 			errImports := s.deleteAbandonedImports(ctx, tp, epoch)
-			ripens, errDead := s.deleteDead(ctx, r, epoch, oldest)
-			err = errors.Join(errEdge, err, errImports, errDead, s.dropSuperseded(ctx, tp, epoch, oldest))
+			ripens, errDead := s.deleteObsoleteObjects(ctx, r, epoch, oldest)
+			err = errors.Join(errEdge, err, errImports, errDead, s.deleteSupersededManifests(ctx, tp, epoch, oldest))
 			if alone = !errors.Is(err, errUnconfirmed); err == nil {
 				next = due.Earliest(expires, ripens, s.nextManifestExpiry(tp, epoch, oldest))
 			}

@@ -45,8 +45,8 @@ func TestCappedRunsShareOneRate(t *testing.T) {
 		read := func(capped bool) time.Duration {
 			var reading sync.WaitGroup
 			start := time.Now()
-			for i := range 2 * runsMax { // each run is asked for twice
-				r, err := s.runOf(Request{ID: strconv.FormatBool(capped) + strconv.Itoa(i/2), Capped: capped, Began: func() { began++ }})
+			for i := range 2 * concurrentVerificationsMax { // each run is asked for twice
+				r, err := s.findOrStartVerification(Request{ID: strconv.FormatBool(capped) + strconv.Itoa(i/2), Capped: capped, Began: func() { began++ }})
 				require.NoError(t, err)
 				reading.Go(func() {
 					body, _ := (&throttledStore{Store: zeros{}, run: r}).Get(t.Context(), "", 0, 0)
@@ -57,8 +57,8 @@ func TestCappedRunsShareOneRate(t *testing.T) {
 			reading.Wait()
 			return time.Since(start)
 		}
-		require.InDelta(t, 2*runsMax/5.0, read(true).Seconds(), 0.15)
+		require.InDelta(t, 2*concurrentVerificationsMax/5.0, read(true).Seconds(), 0.15)
 		require.Zero(t, read(false), "capped runs neither slow the others nor take their places")
-		require.Equal(t, 2*runsMax, began)
+		require.Equal(t, 2*concurrentVerificationsMax, began)
 	})
 }

@@ -23,9 +23,9 @@ const (
 	pollTimeout = 500 * time.Millisecond
 	// idleTimeout is how long a verification outlives the last request for it (Y3).
 	idleTimeout = 30 * time.Second
-	// runsMax bounds the concurrent verifications. Those with Request.Capped are counted separately, so that
+	// concurrentVerificationsMax bounds the concurrent verifications. Those with Request.Capped are counted separately, so that
 	// they cannot block the others.
-	runsMax = 4
+	concurrentVerificationsMax = 4
 	// findingsPerResponse bounds the bad objects in one answer, and the unknown objects that a run names.
 	findingsPerResponse = 1000
 	// CappedRate is the bytes per second that all capped runs of a broker share.
@@ -46,7 +46,7 @@ type Config struct {
 	Remote *remotelog.Log
 	// Save makes the findings durable before a verification ends.
 	Save func()
-	// Self, Mesh and Endpoint are used to send verification results to the other brokers.
+	// Self and Mesh are used to send verification results to the other brokers.
 	Self cluster.BrokerID
 	Mesh *peer.Mesh
 }
@@ -111,7 +111,7 @@ func (s *Service) Close() {
 
 // StartOrPoll starts the requested verification unless it exists, and waits briefly for its end.
 func (s *Service) StartOrPoll(ctx context.Context, req Request) (Progress, error) {
-	r, err := s.runOf(req)
+	r, err := s.findOrStartVerification(req)
 	if err != nil {
 		return Progress{}, err
 	}
@@ -131,7 +131,7 @@ func (s *Service) StartOrPoll(ctx context.Context, req Request) (Progress, error
 	return p, nil
 }
 
-func (s *Service) runOf(req Request) (*verification, error) {
+func (s *Service) findOrStartVerification(req Request) (*verification, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch r := s.runs[req.ID]; {
@@ -140,7 +140,7 @@ func (s *Service) runOf(req Request) (*verification, error) {
 	case r != nil:
 		r.idle.Reset(idleTimeout)
 		return r, nil
-	case s.reading[req.Capped] >= runsMax:
+	case s.reading[req.Capped] >= concurrentVerificationsMax:
 		return nil, errors.New("too many runs of `strandline tier verify` are under way on this broker; try again later, or ask another broker")
 	}
 	r := &verification{Config: s.cfg, Request: req, ended: make(chan struct{})}

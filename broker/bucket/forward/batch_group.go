@@ -51,9 +51,9 @@ func (f *Forwarder) addToGroupLocked(p *PendingWrite, writable bool) {
 	}
 }
 
-// sendDirectLocked sends a write to its leaders without the object store, after the earlier writes of the same connection only
+// sendWithoutBundleLocked sends a write to its leaders without the object store, after the earlier writes of the same connection only
 // (B4). It returns the number of bytes that bypassed the store.
-func (f *Forwarder) sendDirectLocked(p *PendingWrite) (bytes int) {
+func (f *Forwarder) sendWithoutBundleLocked(p *PendingWrite) (bytes int) {
 	before := p.stream.lastGroup
 	for i := range p.items {
 		it := &p.items[i]
@@ -159,7 +159,7 @@ func (f *Forwarder) sendToLeadersLocked(p *PendingWrite) {
 	for i := range p.items {
 		switch it, leader := &p.items[i], leaderFor(img, p.items[i].TP, f.cfg.Self); {
 		case it.finished:
-		case dropped || leader == cluster.NoBroker || it.overtakes(leader):
+		case dropped || leader == cluster.NoBroker || it.wouldOvertakeEarlierBatch(leader):
 			it.finishLocked(Result{Err: ErrNoLeader})
 		default:
 			it.leader, byLeader[leader] = leader, append(byLeader[leader], it)
@@ -192,7 +192,7 @@ func (f *Forwarder) sendLocked(leader cluster.BrokerID, items []*pendingBatch) {
 		finishLocked(results)
 	}
 	if leader == f.cfg.Self {
-		f.own.start(p, answer)
+		f.own.startProduce(p, answer)
 		return
 	}
 	count := func(b *Batch, bytes int) { f.cfg.Traffic.Sent(traffic.Forward, b.TP.Topic, leader, bytes) }
@@ -215,8 +215,8 @@ func (f *Forwarder) appendRecords(b []byte, records []Batch, leader cluster.Brok
 	return b
 }
 
-// batchesOf returns the batches of an unanswered forwarded produce that went to a leader.
-func (f *Forwarder) batchesOf(number uint64, leader cluster.BrokerID) (batches []Batch) {
+// unansweredBatches returns the batches of an unanswered forwarded produce that went to a leader.
+func (f *Forwarder) unansweredBatches(number uint64, leader cluster.BrokerID) (batches []Batch) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, it := range f.sent[number] {

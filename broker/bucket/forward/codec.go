@@ -31,7 +31,7 @@ func (p *forwardedProduce) appendTo(b []byte, sized func(*Batch, int)) []byte {
 	at := len(b)
 	b = varint.Uint(varint.Uint(append(b, kindAppend), p.number), p.stream)
 	b = varint.Int(varint.Int(varint.Int(b, int64(p.Version)), int64(p.Acks)), p.Timeout.Milliseconds())
-	b = appendText(b, p.TransactionalID)
+	b = appendNullableString(b, p.TransactionalID)
 	var spans map[cluster.BrokerID]bundle.Span
 	if i := slices.IndexFunc(p.Batches, func(b Batch) bool { return b.Bundled.Spans != nil }); i >= 0 {
 		spans = p.Batches[i].Bundled.Spans
@@ -65,7 +65,7 @@ const (
 
 func readForwardedProduce(in *varint.Reader) *forwardedProduce {
 	p := &forwardedProduce{number: in.Uint(), stream: in.Uint(), Write: Write{
-		Version: in.Int16(), Acks: in.Int16(), Timeout: time.Duration(in.Int32()) * time.Millisecond, TransactionalID: readText(in),
+		Version: in.Int16(), Acks: in.Int16(), Timeout: time.Duration(in.Int32()) * time.Millisecond, TransactionalID: readNullableString(in),
 	}}
 	spans := map[cluster.BrokerID]bundle.Span{}
 	for range in.Count(spanBytesMin) {
@@ -91,7 +91,7 @@ func readForwardedProduce(in *varint.Reader) *forwardedProduce {
 func appendResults(b []byte, results []Result) []byte {
 	b = varint.Uint(b, uint64(len(results)))
 	for _, r := range results {
-		b = appendText(varint.Int(b, int64(r.Code)), r.Message)
+		b = appendNullableString(varint.Int(b, int64(r.Code)), r.Message)
 		b = varint.Int(varint.Int(varint.Int(b, r.BaseOffset), r.LogAppendTime), r.LogStartOffset)
 	}
 	return b
@@ -100,7 +100,7 @@ func appendResults(b []byte, results []Result) []byte {
 func readResults(in *varint.Reader) []Result {
 	results := make([]Result, in.Count(resultBytesMin))
 	for i := range results {
-		results[i] = Result{Code: in.Int16(), Message: readText(in), BaseOffset: in.Int(), LogAppendTime: in.Int(), LogStartOffset: in.Int()}
+		results[i] = Result{Code: in.Int16(), Message: readNullableString(in), BaseOffset: in.Int(), LogAppendTime: in.Int(), LogStartOffset: in.Int()}
 	}
 	if in.Failed() {
 		return nil
@@ -108,14 +108,14 @@ func readResults(in *varint.Reader) []Result {
 	return results
 }
 
-func appendText(b []byte, s *string) []byte {
+func appendNullableString(b []byte, s *string) []byte {
 	if b = varint.Bool(b, s != nil); s != nil {
 		b = varint.String(b, *s)
 	}
 	return b
 }
 
-func readText(in *varint.Reader) *string {
+func readNullableString(in *varint.Reader) *string {
 	if !in.Bool() {
 		return nil
 	}

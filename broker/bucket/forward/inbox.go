@@ -38,22 +38,22 @@ func (x *leaderInbox) serve(in *varint.Reader, reply func(ordered.Body)) {
 	switch in.Byte() {
 	case kindAppend:
 		if p := readForwardedProduce(in); !in.Failed() {
-			x.start(p, func(results []Result) { reply(func(b []byte) []byte { return appendResults(b, results) }) })
+			x.startProduce(p, func(results []Result) { reply(func(b []byte) []byte { return appendResults(b, results) }) })
 		}
 	case kindPrefetch:
 		if span := bundle.ReadSpan(in); !in.Failed() {
 			x.f.cfg.Bundles.Prefetch(span)
 		}
 	case kindRecords:
-		batches := x.f.batchesOf(in.Uint(), x.receiver)
+		batches := x.f.unansweredBatches(in.Uint(), x.receiver)
 		reply(func(b []byte) []byte { return x.f.appendRecords(b, batches, x.receiver) })
 	default:
 		in.Fail("an unknown kind of call")
 	}
 }
 
-// start serves a forwarded produce without blocking. answer gets nil if nothing was appended.
-func (x *leaderInbox) start(p *forwardedProduce, answer func([]Result)) {
+// startProduce serves a forwarded produce without blocking. answer gets nil if nothing was appended.
+func (x *leaderInbox) startProduce(p *forwardedProduce, answer func([]Result)) {
 	t := &produceProgress{loaded: make(chan struct{}), appended: make(chan struct{}), answered: make(chan struct{})}
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -72,8 +72,8 @@ func (x *leaderInbox) start(p *forwardedProduce, answer func([]Result)) {
 		t.session = x.f.sessions()
 	}
 	x.f.workers.Go(func() {
-		defer x.end(p.stream, t)
-		whole := x.receiver == x.f.cfg.Self || x.download(p) || x.askReceiver(p)
+		defer x.finishProduce(p.stream, t)
+		whole := x.receiver == x.f.cfg.Self || x.download(p) || x.fetchRecordsFromForwarder(p)
 		for _, earlier := range before {
 			<-earlier.loaded
 		}
@@ -94,7 +94,7 @@ func (x *leaderInbox) start(p *forwardedProduce, answer func([]Result)) {
 	})
 }
 
-func (x *leaderInbox) end(stream uint64, t *produceProgress) {
+func (x *leaderInbox) finishProduce(stream uint64, t *produceProgress) {
 	close(t.answered)
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -127,8 +127,8 @@ func (x *leaderInbox) download(p *forwardedProduce) bool {
 	return true
 }
 
-// askReceiver fetches a forwarded produce's records from the forwarding broker instead of the object store.
-func (x *leaderInbox) askReceiver(p *forwardedProduce) bool {
+// fetchRecordsFromForwarder fetches a forwarded produce's records from the forwarding broker instead of the object store.
+func (x *leaderInbox) fetchRecordsFromForwarder(p *forwardedProduce) bool {
 	got := make(chan [][]byte, 1)
 	if x.f.peerStreams.Call(x.ctx, x.receiver, func(b []byte) []byte { return varint.Uint(append(b, kindRecords), p.number) }, ordered.Callbacks{
 		Fail: func() { got <- nil },

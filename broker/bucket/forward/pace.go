@@ -91,7 +91,7 @@ func (p *routeChooser) recordRequest(now time.Time, s RequestSize) route {
 		p.leastAge = now.Sub(s.Timestamp)
 	}
 	p.recordResponses(now, 0)
-	if m.lasted = now.Sub(m.began); p.periodEnds() {
+	if m.lasted = now.Sub(m.began); p.samplePeriodIsOver() {
 		p.route, *m = p.nextRoute(now, now.Sub(s.Timestamp)), rateSample{began: now}
 		if p.route != routeStore {
 			m.window = p.stored.window
@@ -111,7 +111,7 @@ func (p *routeChooser) recordRequest(now time.Time, s RequestSize) route {
 	return p.route
 }
 
-func (p *routeChooser) periodEnds() bool {
+func (p *routeChooser) samplePeriodIsOver() bool {
 	switch m := &p.period; p.route {
 	case routeDirectTrial:
 		return m.lasted >= p.stored.lasted || p.directIsFaster()

@@ -91,7 +91,7 @@ func (l *Stream) Submit(w Write, size RequestSize) (*PendingWrite, error) {
 	}
 	if way == routeStore {
 		f.addToGroupLocked(p, writable)
-	} else if bytes := f.sendDirectLocked(p); way == routeDirect {
+	} else if bytes := f.sendWithoutBundleLocked(p); way == routeDirect {
 		p.heldBackBytes = bytes
 	}
 	return p, nil
@@ -151,9 +151,9 @@ func (p *PendingWrite) expire() {
 	}
 }
 
-// overtakes reports whether sending this batch to a leader could pass an earlier batch
+// wouldOvertakeEarlierBatch reports whether sending this batch to a leader could pass an earlier batch
 // that another leader may still refuse.
-func (it *pendingBatch) overtakes(leader cluster.BrokerID) bool {
+func (it *pendingBatch) wouldOvertakeEarlierBatch(leader cluster.BrokerID) bool {
 	first := it.of.stream.open[it.TP][0]
 	return first.leader != cluster.NoBroker && first.leader != leader
 }

@@ -102,7 +102,7 @@ type clientRow struct {
 type clientTable struct {
 	mu      sync.Mutex
 	rows    map[Identity]clientRow
-	weights []int64 // a reusable buffer for halveLocked
+	weights []int64 // a reusable buffer for evictSmallerHalfLocked
 }
 
 func (t *clientTable) add(id Identity, pending *atomic.Int64, more int) {
@@ -116,12 +116,12 @@ func (t *clientTable) add(id Identity, pending *atomic.Int64, more int) {
 	bytes := pending.Swap(0)
 	row, ok := t.rows[id]
 	if !ok && len(t.rows) >= clientsMax {
-		t.halveLocked()
+		t.evictSmallerHalfLocked()
 	}
 	t.rows[id] = clientRow{row.bytes + bytes, row.weight + bytes}
 }
 
-func (t *clientTable) halveLocked() {
+func (t *clientTable) evictSmallerHalfLocked() {
 	t.weights = t.weights[:0]
 	for _, row := range t.rows {
 		t.weights = append(t.weights, row.weight)

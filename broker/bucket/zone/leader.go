@@ -18,12 +18,12 @@ func Leader(img *image.Image, t *image.Topic, partition int32, zone, listener st
 		return p.Leader
 	}
 	leader, ok := img.Broker(p.Leader)
-	if !ok || leader.Fenced || serves(leader, zone, listener) {
+	if !ok || leader.Fenced || servesZoneAndListener(leader, zone, listener) {
 		return p.Leader
 	}
 	named, highest := p.Leader, uint64(0)
 	for _, id := range p.ISR {
-		if b, ok := img.Broker(id); ok && b.Active() && serves(b, zone, listener) && !p.FailedOn(b) {
+		if b, ok := img.Broker(id); ok && b.Active() && servesZoneAndListener(b, zone, listener) && !p.FailedOn(b) {
 			if w := rendezvousWeight(t.ID, partition, id); w >= highest {
 				named, highest = id, w
 			}
@@ -32,7 +32,7 @@ func Leader(img *image.Image, t *image.Topic, partition int32, zone, listener st
 	return named
 }
 
-func serves(b *image.Broker, zone, listener string) bool {
+func servesZoneAndListener(b *image.Broker, zone, listener string) bool {
 	if b.Rack != zone {
 		return false
 	}

@@ -28,12 +28,12 @@ func (g *Group) handleJoin(ev *event, req group.JoinRequest) {
 	case g.state == group.Dead:
 		ev.refuseJoin(req.Token, req.MemberID, group.ErrCoordinatorNotAvailable)
 	case !g.hasRoom(req.MemberID):
-		g.dropOverCapacity(ev, req.MemberID)
+		g.removeMemberOverMaxSize(ev, req.MemberID)
 		ev.refuseJoin(req.Token, "", group.ErrGroupMaxSize)
-	case !g.supports(req.ProtocolType, req.Protocols):
+	case !g.acceptsProtocols(req.ProtocolType, req.Protocols):
 		ev.refuseJoin(req.Token, req.MemberID, group.ErrInconsistentProtocol)
 	case req.MemberID == "":
-		g.joinNew(ev, req)
+		g.joinWithoutMemberID(ev, req)
 	case g.pending[req.MemberID] != nil && req.InstanceID == "":
 		g.addNewMember(ev, req.MemberID, req)
 	default:
@@ -55,17 +55,17 @@ func (g *Group) hasRoom(memberID string) bool {
 	}
 }
 
-// dropOverCapacity removes a member or pending member that exceeds group.max.size.
-func (g *Group) dropOverCapacity(ev *event, memberID string) {
+// removeMemberOverMaxSize removes a member or pending member that exceeds group.max.size.
+func (g *Group) removeMemberOverMaxSize(ev *event, memberID string) {
 	if m := g.byID[memberID]; m != nil {
 		g.remove(ev, m)
-	} else if !g.forgetPending(memberID) {
+	} else if !g.removePendingMember(memberID) {
 		return
 	}
 	g.maybeCompleteJoin(ev)
 }
 
-func (g *Group) forgetPending(memberID string) bool {
+func (g *Group) removePendingMember(memberID string) bool {
 	s := g.pending[memberID]
 	if s == nil {
 		return false
@@ -75,8 +75,8 @@ func (g *Group) forgetPending(memberID string) bool {
 	return true
 }
 
-// joinNew handles the join of a client without a member id.
-func (g *Group) joinNew(ev *event, req group.JoinRequest) {
+// joinWithoutMemberID handles the join of a client without a member id.
+func (g *Group) joinWithoutMemberID(ev *event, req group.JoinRequest) {
 	id := req.NewMemberID
 	if id == "" || g.byID[id] != nil || g.pending[id] != nil {
 		ev.refuseJoin(req.Token, "", group.ErrInvalidRequest)

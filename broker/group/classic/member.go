@@ -62,7 +62,7 @@ func (g *Group) add(m *member, protocolType string) {
 	if m.instance != "" {
 		g.static[m.instance] = m
 	}
-	g.countProtocols(m, 1)
+	g.adjustProtocolSupport(m, 1)
 	if s := g.pending[m.id]; s != nil {
 		m.session = s
 		delete(g.pending, m.id)
@@ -75,7 +75,7 @@ func (g *Group) remove(ev *event, m *member) {
 	g.answerJoin(ev, m, group.Reply{Err: group.ErrUnknownMember, Join: &group.JoinResponse{}})
 	g.answerSync(ev, m, group.Reply{Err: group.ErrUnknownMember})
 	g.markSynced(m)
-	g.countProtocols(m, -1)
+	g.adjustProtocolSupport(m, -1)
 	g.sessions.cancel(m.session)
 	g.members = slices.DeleteFunc(g.members, func(o *member) bool { return o == m })
 	delete(g.byID, m.id)
@@ -92,9 +92,9 @@ func (g *Group) remove(ev *event, m *member) {
 
 // updateMember stores a member's JoinGroup parameters and leaves the request waiting for its response.
 func (g *Group) updateMember(ev *event, m *member, req group.JoinRequest) {
-	g.countProtocols(m, -1)
+	g.adjustProtocolSupport(m, -1)
 	m.protocols = req.Protocols
-	g.countProtocols(m, 1)
+	g.adjustProtocolSupport(m, 1)
 	m.rebalanceTimeout, m.sessionTimeout = req.RebalanceTimeout, req.SessionTimeout
 	g.parkJoin(ev, m, req.Token)
 }
@@ -134,8 +134,8 @@ func (g *Group) markSynced(m *member) {
 	}
 }
 
-// countProtocols adds n to the member count of each protocol that m supports.
-func (g *Group) countProtocols(m *member, n int) {
+// adjustProtocolSupport adds n to the member count of each protocol that m supports.
+func (g *Group) adjustProtocolSupport(m *member, n int) {
 	for _, p := range m.protocols {
 		if g.supporters[p.Name] += n; g.supporters[p.Name] == 0 {
 			delete(g.supporters, p.Name)
@@ -143,9 +143,9 @@ func (g *Group) countProtocols(m *member, n int) {
 	}
 }
 
-// supports reports whether a member with these protocols can join. An empty group accepts any protocol. Otherwise one of them
+// acceptsProtocols reports whether a member with these protocols can join. An empty group accepts any protocol. Otherwise one of them
 // must be supported by all members.
-func (g *Group) supports(protocolType string, protocols []group.Protocol) bool {
+func (g *Group) acceptsProtocols(protocolType string, protocols []group.Protocol) bool {
 	if g.state == group.Empty {
 		return protocolType != "" && len(protocols) > 0
 	}

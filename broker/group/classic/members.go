@@ -129,7 +129,7 @@ func (g *Group) leave(ev *event, l group.LeavingMember) (*member, error) {
 	case l.MemberID == "" && m == nil:
 		return nil, group.ErrUnknownMember
 	case l.MemberID == "":
-	case g.forgetPending(l.MemberID):
+	case g.removePendingMember(l.MemberID):
 		return nil, nil
 	default:
 		var err error

@@ -98,7 +98,7 @@ func (g *Group) Delete(now time.Time) (group.Effects, error) {
 
 func (g *Group) markDead(now time.Time) group.Effects {
 	for id := range g.pending {
-		g.forgetPending(id)
+		g.removePendingMember(id)
 	}
 	g.transition(now, group.Dead)
 	return group.Effects{Records: []group.Record{group.MetadataTombstone(g.id)}}

@@ -27,17 +27,17 @@ func (g *Group) replaceStaticMember(ev *event, m *member, req group.JoinRequest)
 	case g.state == group.Stable && g.selectProtocol() == g.protocol:
 		g.updateSubscribedTopics()
 		g.persist(ev)
-		g.answerJoin(ev, m, group.Reply{Join: g.replacedResponse(m, leader, req.CanSkipAssignment)})
+		g.answerJoin(ev, m, group.Reply{Join: g.staticReplacementJoinResponse(m, leader, req.CanSkipAssignment)})
 	default:
 		// Rebalance, because the assignment that the leader is computing would use the old member id.
 		g.prepareRebalance(ev)
 	}
 }
 
-// replacedResponse stops a replaced static leader from assigning again. A new
+// staticReplacementJoinResponse stops a replaced static leader from assigning again. A new
 // client gets SkipAssignment (KIP-814). An older one is told that another member
 // leads.
-func (g *Group) replacedResponse(m *member, leaderBefore string, canSkip bool) *group.JoinResponse {
+func (g *Group) staticReplacementJoinResponse(m *member, leaderBefore string, canSkip bool) *group.JoinResponse {
 	r := g.joinResponse(m)
 	if canSkip {
 		r.SkipAssignment = m.id == g.leader

@@ -11,15 +11,15 @@ import (
 // changes the stored state.
 func (g *Group) apply(k kind, name string, v value) {
 	switch v := v.(type) {
-	case partitionsValue:
+	case legacyPartitionMetadataValue:
 		g.partitionsRecord = true
 	case memberValue:
 		m := g.Member(name)
-		g.countMember(m, -1)
+		g.adjustMemberCounts(m, -1)
 		m.memberValue = v
-		g.countMember(m, 1)
+		g.adjustMemberCounts(m, 1)
 		g.SetMemberInfo(m, m.instanceID(), v.rebalanceTimeout)
-	case regexValue:
+	case resolvedRegexValue:
 		g.setRegex(name, v)
 	case nil:
 		g.remove(k, name)
@@ -33,10 +33,10 @@ func (g *Group) remove(k kind, name string) {
 		g.partitionsRecord = false
 	case kindMember:
 		if m := g.Members[name]; m != nil {
-			g.countMember(m, -1)
+			g.adjustMemberCounts(m, -1)
 		}
 	case kindRegex:
-		g.setRegex(name, regexValue{})
+		g.setRegex(name, resolvedRegexValue{})
 		delete(g.regexes, name)
 	}
 }
@@ -45,12 +45,12 @@ func newMember(id string) *member {
 	return &member{Member: roster.NewMember(id), memberValue: memberValue{rebalanceTimeout: roster.NoTimeout}}
 }
 
-// countMember adds n to the group's counts of m's topics, regex, assignor and protocols.
-func (g *Group) countMember(m *member, n int) {
+// adjustMemberCounts adds n to the group's counts of m's topics, regex, assignor and protocols.
+func (g *Group) adjustMemberCounts(m *member, n int) {
 	for _, topic := range m.topics {
 		g.byName.add(topic, n)
 	}
-	if e := m.expression(); e != "" {
+	if e := m.subscribedRegex(); e != "" {
 		g.regexMembers.add(e, n)
 	}
 	if m.assignor != nil {
@@ -64,7 +64,7 @@ func (g *Group) countMember(m *member, n int) {
 	}
 }
 
-func (g *Group) setRegex(expression string, v regexValue) {
+func (g *Group) setRegex(expression string, v resolvedRegexValue) {
 	for _, topic := range g.regexes[expression].topics {
 		g.byRegex.add(topic, -1)
 	}
@@ -108,13 +108,13 @@ func Load(now time.Time, c Config, id string, records []group.Record) (*Group, e
 			timeout = m.classic.sessionTimeout
 		}
 		m.Session = g.ArmDeadline(now.Add(timeout))
-		g.armRebalance(now, m)
+		g.startRevocationTimer(now, m)
 	}
 	return g, nil
 }
 
-// armRebalance starts the rebalance timeout of a member that must revoke partitions.
-func (g *Group) armRebalance(now time.Time, m *member) {
+// startRevocationTimer starts the rebalance timeout of a member that must revoke partitions.
+func (g *Group) startRevocationTimer(now time.Time, m *member) {
 	if m.Rebalance = (time.Time{}); m.classic == nil {
 		g.ArmRebalance(now, m)
 	}

@@ -154,7 +154,7 @@ func (e *event) joiningMember(id string, req group.JoinRequest) (*member, error)
 // ErrRebalanceInProgress (join again).
 func (g *Group) Sync(now time.Time, env Env, req group.SyncRequest) group.Effects {
 	e := &event{Group: g, Env: env, now: now}
-	m, err := e.classicSender(req.MemberID, req.InstanceID, req.Generation)
+	m, err := e.validateClassicMember(req.MemberID, req.InstanceID, req.Generation)
 	switch {
 	case err != nil:
 	case req.ProtocolType != "" && req.ProtocolType != group.ConsumerProtocol,
@@ -179,8 +179,8 @@ func (g *Group) Sync(now time.Time, env Env, req group.SyncRequest) group.Effect
 	}})
 }
 
-// classicSender looks up and validates the member that sent a classic-protocol request.
-func (e *event) classicSender(memberID, instanceID string, generation int32) (*member, error) {
+// validateClassicMember looks up and validates the member that sent a classic-protocol request.
+func (e *event) validateClassicMember(memberID, instanceID string, generation int32) (*member, error) {
 	m, err := e.FindMember(memberID, instanceID, false)
 	switch {
 	case err != nil:
@@ -205,14 +205,14 @@ func (e *event) startRejoinTimer(m *member) {
 // ErrIllegalGeneration.
 func (g *Group) HeartbeatClassic(now time.Time, env Env, req group.HeartbeatRequest) group.Effects {
 	e := &event{Group: g, Env: env, now: now}
-	m, err := e.classicSender(req.MemberID, req.InstanceID, req.Generation)
+	m, err := e.validateClassicMember(req.MemberID, req.InstanceID, req.Generation)
 	if err == nil {
 		m.Session = e.ArmDeadline(now.Add(m.classic.sessionTimeout))
 		// A group may have only classic members, so their heartbeats also look
 		// for changed topics and members.
 		e.bumpEpoch(false)
 		e.updateTargetAssignment()
-		if m.Epoch < g.Target.Epoch || m.State == roster.Unrevoked || m.State == roster.Unreleased && !e.awaitsPartitions(m) {
+		if m.Epoch < g.Target.Epoch || m.State == roster.Unrevoked || m.State == roster.Unreleased && !e.awaitsUnreleasedPartitions(m) {
 			e.startRejoinTimer(m)
 			err = group.ErrRebalanceInProgress
 		}
@@ -220,8 +220,8 @@ func (g *Group) HeartbeatClassic(now time.Time, env Env, req group.HeartbeatRequ
 	return e.reply(group.Reply{Token: req.Token, Err: err})
 }
 
-// awaitsPartitions reports whether other members still own partitions in m's target assignment.
-func (e *event) awaitsPartitions(m *member) bool {
+// awaitsUnreleasedPartitions reports whether other members still own partitions in m's target assignment.
+func (e *event) awaitsUnreleasedPartitions(m *member) bool {
 	for topic, partitions := range e.Targets[m.ID] {
 		for _, p := range partitions {
 			if !m.Assigned.Has(topic, p) && e.Holders[topic][p] != "" {

@@ -29,7 +29,7 @@ func readClassicSubscription(topics Topics, protocols []group.Protocol) (classic
 	if err := m.ReadFrom(protocols[0].Metadata); err != nil || m.Version < 0 {
 		return classicSubscription{}, fmt.Errorf("%w: malformed subscription of version %d", group.ErrInconsistentProtocol, m.Version)
 	}
-	s := classicSubscription{version: min(m.Version, consumerProtocolVersionMax), topics: nameSet(m.Topics), owned: []group.TopicPartitions{}}
+	s := classicSubscription{version: min(m.Version, consumerProtocolVersionMax), topics: sortedUniqueNames(m.Topics), owned: []group.TopicPartitions{}}
 	if stringOrEmpty(m.Rack) != "" {
 		s.rack = m.Rack
 	}

@@ -72,7 +72,7 @@ func samples() map[string]struct {
 		}},
 		"current-gone": {kindCurrent, "m", nil},
 		"current-old":  {kindCurrent, "m", currentValue{Epoch: 4, Previous: 3, Assigned: partitionEpochs{a: {1: 4, 2: 4}}, Revoking: partitionEpochs{}}},
-		"regex":        {kindRegex, "a.*", regexValue{topics: []string{"aa", "ab"}, version: 77, at: at}},
+		"regex":        {kindRegex, "a.*", resolvedRegexValue{topics: []string{"aa", "ab"}, version: 77, at: at}},
 		"regex-gone":   {kindRegex, "a.*", nil},
 	}
 }

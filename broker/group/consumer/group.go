@@ -16,7 +16,7 @@ type Group struct {
 
 	// State stored in records.
 
-	regexes map[string]regexValue
+	regexes map[string]resolvedRegexValue
 	// partitionsRecord is true if the log has Apache Kafka 4.0's obsolete partition metadata record, which must be deleted.
 	partitionsRecord bool
 
@@ -40,9 +40,9 @@ type member struct {
 	memberValue
 }
 
-func (m *member) instanceID() string  { return stringOrEmpty(m.instance) }
-func (m *member) expression() string  { return stringOrEmpty(m.regex) }
-func (m *member) speaksClassic() bool { return m.classic != nil }
+func (m *member) instanceID() string      { return stringOrEmpty(m.instance) }
+func (m *member) subscribedRegex() string { return stringOrEmpty(m.regex) }
+func (m *member) speaksClassic() bool     { return m.classic != nil }
 
 // memberCounts counts members by a key, such as a topic or an assignor.
 type memberCounts map[string]int
@@ -56,7 +56,7 @@ func (c memberCounts) add(key string, n int) {
 // New makes a group that has no record yet.
 func New(id string) *Group {
 	return &Group{
-		Roster: roster.New(id, recordTypes, newMember), regexes: map[string]regexValue{},
+		Roster: roster.New(id, recordTypes, newMember), regexes: map[string]resolvedRegexValue{},
 		byName: memberCounts{}, byRegex: memberCounts{}, regexMembers: memberCounts{}, assignors: memberCounts{}, classicProtocols: memberCounts{},
 	}
 }
@@ -102,7 +102,7 @@ func (g *Group) preferredAssignor(c Config) string {
 // subscription returns the sorted ids of the existing topics that a member subscribes to.
 func (g *Group) subscription(topics Topics, m *member) []cluster.TopicID {
 	var ids []cluster.TopicID
-	for _, names := range [][]string{m.topics, g.regexes[m.expression()].topics} {
+	for _, names := range [][]string{m.topics, g.regexes[m.subscribedRegex()].topics} {
 		for _, name := range names {
 			if t, ok := topics.Topic(name); ok {
 				ids = append(ids, t.ID)
@@ -114,7 +114,7 @@ func (g *Group) subscription(topics Topics, m *member) []cluster.TopicID {
 }
 
 func (m *member) sameSubscription(other *member) bool {
-	return m.expression() == other.expression() && slices.Equal(m.topics, other.topics)
+	return m.subscribedRegex() == other.subscribedRegex() && slices.Equal(m.topics, other.topics)
 }
 
 // subscribesTo reports whether a member subscribes to a topic that exists.
@@ -126,6 +126,6 @@ func (g *Group) subscribesTo(topics Topics, m *member, id cluster.TopicID) bool 
 	if _, ok := slices.BinarySearch(m.topics, t.Name); ok {
 		return true
 	}
-	_, ok = slices.BinarySearch(g.regexes[m.expression()].topics, t.Name)
+	_, ok = slices.BinarySearch(g.regexes[m.subscribedRegex()].topics, t.Name)
 	return ok
 }

@@ -115,7 +115,7 @@ func updatedMetadata(m *member, req group.ConsumerHeartbeatRequest) memberValue 
 		v.assignor = req.Assignor
 	}
 	if req.SubscribedTopics != nil {
-		v.topics = nameSet(req.SubscribedTopics)
+		v.topics = sortedUniqueNames(req.SubscribedTopics)
 	}
 	if req.SubscribedRegex != nil {
 		v.regex = req.SubscribedRegex
@@ -125,8 +125,8 @@ func updatedMetadata(m *member, req group.ConsumerHeartbeatRequest) memberValue 
 	return v
 }
 
-// nameSet returns names sorted and without duplicates.
-func nameSet(names []string) []string {
+// sortedUniqueNames returns names sorted and without duplicates.
+func sortedUniqueNames(names []string) []string {
 	names = slices.Sorted(slices.Values(names))
 	return slices.Compact(names)
 }
@@ -243,6 +243,6 @@ func (e *event) reconcile(m *member, owned []group.TopicPartitions, subscribed b
 		return e.subscribesTo(topics, m, topic)
 	}
 	if e.Reconcile(e.putRecord, m, owned, subscribed, reads) {
-		e.armRebalance(e.now, m)
+		e.startRevocationTimer(e.now, m)
 	}
 }

@@ -32,10 +32,10 @@ func (e *event) removeMembers(gone ...*member) {
 	}
 	var expressions []string
 	for _, m := range gone {
-		expressions = append(expressions, m.expression())
+		expressions = append(expressions, m.subscribedRegex())
 		e.DeleteMember(e.putRecord, m)
 	}
-	for _, expression := range nameSet(expressions) {
+	for _, expression := range sortedUniqueNames(expressions) {
 		e.dropRegex(expression)
 	}
 	e.bumpEpoch(true)

@@ -79,7 +79,7 @@ func (e *event) importClassicMembers(old *classic.Group) error {
 			return fmt.Errorf("%w: member %q: %v", group.ErrGroupIDNotFound, m.MemberID, err)
 		}
 		about := memberValue{
-			instance: nullable(m.InstanceID), rack: said.rack, clientID: m.Client.ID, clientHost: m.Client.Host,
+			instance: nilIfEmpty(m.InstanceID), rack: said.rack, clientID: m.Client.ID, clientHost: m.Client.Host,
 			topics: said.topics, regex: new(string), rebalanceTimeout: m.RebalanceTimeout,
 			classic: &classicMember{sessionTimeout: m.SessionTimeout, protocols: m.Protocols},
 		}

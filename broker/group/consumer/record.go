@@ -56,8 +56,8 @@ type classicMember struct {
 	protocols      []group.Protocol
 }
 
-// regexValue holds the topics that a regular expression matched.
-type regexValue struct {
+// resolvedRegexValue holds the topics that a regular expression matched.
+type resolvedRegexValue struct {
 	// topics are sorted, without duplicates.
 	topics []string
 	// version is Topics.Version at the time of the match.
@@ -65,8 +65,8 @@ type regexValue struct {
 	at      time.Time
 }
 
-// partitionsValue stands for Kafka 4.0's obsolete partition metadata record, whose content is ignored.
-type partitionsValue struct{}
+// legacyPartitionMetadataValue stands for Kafka 4.0's obsolete partition metadata record, whose content is ignored.
+type legacyPartitionMetadataValue struct{}
 
 func (v memberValue) Encode() []byte {
 	b := kbin.AppendInt16(nil, roster.ValueVersion)
@@ -93,7 +93,7 @@ func (v memberValue) Encode() []byte {
 	return roster.AppendTag(b, roster.AppendTag(c, nil))
 }
 
-func (v regexValue) Encode() []byte {
+func (v resolvedRegexValue) Encode() []byte {
 	b := kbin.AppendInt16(nil, roster.ValueVersion)
 	b = roster.AppendStrings(b, v.topics)
 	b = kbin.AppendInt64(b, v.version)
@@ -101,7 +101,7 @@ func (v regexValue) Encode() []byte {
 	return roster.AppendTag(b, nil)
 }
 
-func (partitionsValue) Encode() []byte {
+func (legacyPartitionMetadataValue) Encode() []byte {
 	return roster.AppendTag(kbin.AppendCompactArrayLen(kbin.AppendInt16(nil, roster.ValueVersion), 0), nil)
 }
 
@@ -112,7 +112,7 @@ func decodeValue(k kind, b []byte) (value, error) {
 		case kindGroup:
 			return r.Epoch()
 		case kindPartitions:
-			return partitionsValue{}
+			return legacyPartitionMetadataValue{}
 		case kindMember:
 			return readMember(r)
 		case kindTarget:
@@ -151,13 +151,13 @@ func readMember(r *roster.Reader) value {
 }
 
 func readRegex(r *roster.Reader) value {
-	v := regexValue{topics: r.Names(), version: r.Int64(), at: time.UnixMilli(r.Int64())}
+	v := resolvedRegexValue{topics: r.Names(), version: r.Int64(), at: time.UnixMilli(r.Int64())}
 	r.Tags(nil)
 	return v
 }
 
-// nullable returns nil for the empty string.
-func nullable(s string) *string {
+// nilIfEmpty returns nil for the empty string.
+func nilIfEmpty(s string) *string {
 	if s == "" {
 		return nil
 	}

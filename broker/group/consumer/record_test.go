@@ -25,7 +25,7 @@ func FuzzDecodeValue(f *testing.F) {
 			f.Add(int16(s.kind), s.v.Encode())
 		}
 	}
-	f.Add(int16(kindPartitions), partitionsValue{}.Encode())
+	f.Add(int16(kindPartitions), legacyPartitionMetadataValue{}.Encode())
 	f.Fuzz(func(t *testing.T, k int16, b []byte) {
 		if b == nil {
 			b = []byte{}
@@ -80,7 +80,7 @@ func TestRecordsComeBack(t *testing.T) {
 			return nil
 		}
 		names := func(what string) []string {
-			if list := nameSet(rapid.SliceOfN(name, 0, 4).Draw(t, what)); len(list) > 0 {
+			if list := sortedUniqueNames(rapid.SliceOfN(name, 0, 4).Draw(t, what)); len(list) > 0 {
 				return list
 			}
 			return nil
@@ -118,7 +118,7 @@ func TestRecordsComeBack(t *testing.T) {
 				Epoch: epoch.Draw(t, "epoch"), Previous: epoch.Draw(t, "previous"),
 				State: rapid.SampledFrom([]roster.MemberState{roster.Stable, roster.Unrevoked, roster.Unreleased, roster.Unknown}).Draw(t, "state"), Assigned: hold(), Revoking: hold(),
 			},
-			kindRegex: regexValue{topics: names("topics"), version: rapid.Int64().Draw(t, "version"), at: at},
+			kindRegex: resolvedRegexValue{topics: names("topics"), version: rapid.Int64().Draw(t, "version"), at: at},
 		} {
 			b := v.Encode()
 			got, err := decodeValue(k, b)
@@ -193,7 +193,7 @@ func TestOldPartitionsRecordGoes(t *testing.T) {
 	w := newWorld()
 	env := Env{Config: DefaultConfig(), Topics: w}
 	v := view{}
-	v.add(t, []group.Record{{Key: group.RecordKey{Type: kindPartitions, Group: "g"}.Append(nil), Value: partitionsValue{}.Encode()}})
+	v.add(t, []group.Record{{Key: group.RecordKey{Type: kindPartitions, Group: "g"}.Append(nil), Value: legacyPartitionMetadataValue{}.Encode()}})
 	g, err := Load(zeroTime, env.Config, "g", v.records())
 	require.NoError(t, err)
 	require.True(t, g.partitionsRecord)
@@ -260,7 +260,7 @@ func TestOddValues(t *testing.T) {
 	require.Equal(t, targetMemberValue{Partitions: assignment{id: {1, 2, 5}}}, v)
 	v, err = decodeValue(kindRegex, append([]byte{0, 0, 4, 2, 'b', 2, 'a', 2, 'b'}, make([]byte, 17)...))
 	require.NoError(t, err)
-	require.Equal(t, []string{"a", "b"}, v.(regexValue).topics)
+	require.Equal(t, []string{"a", "b"}, v.(resolvedRegexValue).topics)
 	for name, b := range map[string][]byte{
 		"a list that is null":             {0, 0, 0, 0},
 		"a list longer than its bytes":    append(append([]byte{0, 0, 2}, id[:]...), 4, 0, 0, 0, 1, 0, 0, 0),

@@ -50,7 +50,7 @@ func (e *event) mayRefreshRegexes() bool {
 // the matched topics. Apache Kafka matches in the background with the same
 // effect, and clients rely on that order.
 func (e *event) refreshRegexes(hidden func(topic string) bool) {
-	if !e.regexesAreDue() {
+	if !e.regexRefreshIsDue() {
 		return
 	}
 	expressions := sortedKeys(e.regexMembers)
@@ -59,7 +59,7 @@ func (e *event) refreshRegexes(hidden func(topic string) bool) {
 		if hidden != nil {
 			matched[expression] = slices.DeleteFunc(matched[expression], hidden)
 		}
-		next := regexValue{topics: matched[expression], version: e.Topics.Version(), at: roster.TruncateToMillis(e.now)}
+		next := resolvedRegexValue{topics: matched[expression], version: e.Topics.Version(), at: roster.TruncateToMillis(e.now)}
 		changed = changed || !slices.Equal(e.regexes[expression].topics, next.topics)
 		e.putRecord(kindRegex, expression, next)
 	}
@@ -90,9 +90,9 @@ func (e *event) dropRegex(expression string) {
 	}
 }
 
-// regexesAreDue reports whether an expression is new, a topic was created or an ACL changed
+// regexRefreshIsDue reports whether an expression is new, a topic was created or an ACL changed
 // since the last matching, or the refresh interval has passed.
-func (e *event) regexesAreDue() bool {
+func (e *event) regexRefreshIsDue() bool {
 	for expression := range e.regexMembers {
 		v, matched := e.regexes[expression]
 		if !matched || v.version < e.Topics.CreatedVersion() || !e.now.Before(v.at.Add(e.Config.RegexRefreshInterval)) {

@@ -36,9 +36,9 @@ func CompileRegex(expression string) (*regexp.Regexp, error) {
 	return regexp.Compile(`\A(?:` + expression + `)\z`)
 }
 
-// rangesPerInstruction is how many ranges of a character class count as one more
+// charRangesPerRegexInstruction is how many ranges of a character class count as one more
 // instruction.
-const rangesPerInstruction = 32
+const charRangesPerRegexInstruction = 32
 
 // instructionCount estimates how many instructions a regex compiles to.
 func instructionCount(re *syntax.Regexp) int {
@@ -47,7 +47,7 @@ func instructionCount(re *syntax.Regexp) int {
 	case syntax.OpLiteral:
 		n = len(re.Rune)
 	case syntax.OpCharClass:
-		n += len(re.Rune) / 2 / rangesPerInstruction
+		n += len(re.Rune) / 2 / charRangesPerRegexInstruction
 	}
 	for _, sub := range re.Sub {
 		n += instructionCount(sub)

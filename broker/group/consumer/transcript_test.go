@@ -524,7 +524,7 @@ func recordText(t testing.TB, r group.Record) string {
 		out += ": " + shown(v.Partitions.List())
 	case currentValue:
 		out += fmt.Sprintf(": %s", showCurrent(v))
-	case regexValue:
+	case resolvedRegexValue:
 		out += ": " + strings.Join(v.topics, ",")
 	}
 	return out + "\n"

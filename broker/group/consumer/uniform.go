@@ -231,7 +231,7 @@ func (u *uniformAssignor) balanceTransitively() {
 		seen := map[cluster.TopicID]bool{}
 		improved := false
 		for _, from := range order {
-			if improved = u.transferFrom(from, done, seen); improved {
+			if improved = u.shiftPartitionToLessLoaded(from, done, seen); improved {
 				break
 			}
 		}
@@ -247,9 +247,9 @@ type transferStep struct {
 	topic cluster.TopicID
 }
 
-// transferFrom finds the shortest chain of moves from the given subscriber to one with two fewer partitions, and moves one
+// shiftPartitionToLessLoaded finds the shortest chain of moves from the given subscriber to one with two fewer partitions, and moves one
 // partition along each link.
-func (u *uniformAssignor) transferFrom(from int, done []bool, seen map[cluster.TopicID]bool) bool {
+func (u *uniformAssignor) shiftPartitionToLessLoaded(from int, done []bool, seen map[cluster.TopicID]bool) bool {
 	if done[from] {
 		return false
 	}

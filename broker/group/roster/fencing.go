@@ -87,13 +87,13 @@ func (m *Member) checkEpoch(c HeartbeatSender) error {
 	switch {
 	case m.MustRejoin(c.Owned):
 		return fmt.Errorf("%w: it is in a state that is not known here", group.ErrFencedMemberEpoch)
-	case c.Epoch == m.Epoch, c.Epoch < m.Epoch && c.Epoch == m.Previous && c.Owned != nil && ownsOnly(c.Owned, m.Assigned):
+	case c.Epoch == m.Epoch, c.Epoch < m.Epoch && c.Epoch == m.Previous && c.Owned != nil && ownsOnlyAssigned(c.Owned, m.Assigned):
 		return nil
 	}
 	return fmt.Errorf("%w: it is in epoch %d, not in %d", group.ErrFencedMemberEpoch, m.Epoch, c.Epoch)
 }
 
-func ownsOnly(owned []group.TopicPartitions, assigned PartitionEpochs) bool {
+func ownsOnlyAssigned(owned []group.TopicPartitions, assigned PartitionEpochs) bool {
 	for _, t := range owned {
 		for _, p := range t.Partitions {
 			if !assigned.Has(t.Topic, p) {

@@ -142,7 +142,7 @@ func (r *Reader) PartitionEpochs(memberEpoch int32) PartitionEpochs {
 		var epochs []int32
 		r.Tags(func(t *Reader) {
 			if n := t.nullableArray(); n >= 0 {
-				epochs = t.int32sOf(n)
+				epochs = t.readInt32s(n)
 			}
 		})
 		for i, p := range partitions {
@@ -167,9 +167,9 @@ func (r *Reader) Names() []string {
 }
 
 // Int32s reads an array of numbers.
-func (r *Reader) Int32s() []int32 { return r.int32sOf(r.Array()) }
+func (r *Reader) Int32s() []int32 { return r.readInt32s(r.Array()) }
 
-func (r *Reader) int32sOf(n int) []int32 {
+func (r *Reader) readInt32s(n int) []int32 {
 	if n > len(r.Src)/4 {
 		r.bad = true
 		return nil

@@ -16,7 +16,7 @@ type Task struct {
 }
 
 func compareTasks(a, b Task) int {
-	return cmp.Or(compareIDs(a.Subtopology, b.Subtopology), cmp.Compare(a.Partition, b.Partition))
+	return cmp.Or(compareSubtopologyIDs(a.Subtopology, b.Subtopology), cmp.Compare(a.Partition, b.Partition))
 }
 
 // Assignment is a member's tasks by role, each list sorted.
@@ -28,8 +28,8 @@ type TaskOffset struct {
 	Offset int64
 }
 
-// candidate is a member as the assignor sees it.
-type candidate struct {
+// assignorMember is a member as the assignor sees it.
+type assignorMember struct {
 	process string
 	// zones holds the member's client tags for rack-aware placement of standby tasks.
 	zones    []KeyValue
@@ -47,7 +47,7 @@ type subtopologyTasks struct {
 
 // memberPlan is a member with the tasks that the assignor has given it so far.
 type memberPlan struct {
-	candidate
+	assignorMember
 	Assignment
 	host *processPlan
 	// had and has count the member's previous and new active tasks by subtopology.
@@ -67,8 +67,8 @@ func compareLoad(a, b *memberPlan) int {
 	return cmp.Or(cmp.Compare(a.load(), b.load()), cmp.Compare(a.host.tasks*len(b.host.members), b.host.tasks*len(a.host.members)))
 }
 
-// stateCopy is one member's local copy of a task's state.
-type stateCopy struct {
+// localTaskState is one member's local copy of a task's state.
+type localTaskState struct {
 	member  *memberPlan
 	running bool
 	offset  int64
@@ -80,16 +80,16 @@ type assignmentPlan struct {
 	// owner is the previous owner of each active task.
 	owner map[Task]*memberPlan
 	// copies has the members with state of each task, the most recent state first.
-	copies map[Task][]stateCopy
+	copies map[Task][]localTaskState
 }
 
 // assign returns a balanced target assignment for each member (S3). As far as balance
 // allows, a task stays with its owner, or else goes to a process that has its state.
-func assign(candidates []candidate, work []subtopologyTasks, standbys int) []Assignment {
+func assign(candidates []assignorMember, work []subtopologyTasks, standbys int) []Assignment {
 	if len(candidates) == 0 {
 		return nil
 	}
-	p := newPlan(candidates)
+	p := newAssignmentPlan(candidates)
 	for _, w := range work {
 		p.spreadActiveTasks(w)
 	}
@@ -104,24 +104,24 @@ func assign(candidates []candidate, work []subtopologyTasks, standbys int) []Ass
 	return targets
 }
 
-func newPlan(candidates []candidate) *assignmentPlan {
-	p := &assignmentPlan{owner: map[Task]*memberPlan{}, copies: map[Task][]stateCopy{}}
+func newAssignmentPlan(candidates []assignorMember) *assignmentPlan {
+	p := &assignmentPlan{owner: map[Task]*memberPlan{}, copies: map[Task][]localTaskState{}}
 	hosts := map[string]*processPlan{}
 	for _, c := range candidates {
 		if hosts[c.process] == nil {
 			hosts[c.process] = &processPlan{}
 		}
-		s := &memberPlan{candidate: c, host: hosts[c.process], had: map[string]int{}, has: map[string]int{}}
+		s := &memberPlan{assignorMember: c, host: hosts[c.process], had: map[string]int{}, has: map[string]int{}}
 		p.members, s.host.members = append(p.members, s), append(s.host.members, s)
-		state := map[Task]stateCopy{}
+		state := map[Task]localTaskState{}
 		for _, o := range c.offsets {
-			state[o.Task] = stateCopy{s, false, o.Offset}
+			state[o.Task] = localTaskState{s, false, o.Offset}
 		}
 		for _, t := range c.previous.Standby {
-			state[t] = stateCopy{s, true, state[t].offset}
+			state[t] = localTaskState{s, true, state[t].offset}
 		}
 		for _, t := range c.previous.Active {
-			p.owner[t], state[t] = s, stateCopy{s, true, math.MaxInt64}
+			p.owner[t], state[t] = s, localTaskState{s, true, math.MaxInt64}
 			s.had[t.Subtopology]++
 		}
 		for t, c := range state {
@@ -129,15 +129,15 @@ func newPlan(candidates []candidate) *assignmentPlan {
 		}
 	}
 	for _, copies := range p.copies {
-		slices.SortStableFunc(copies, func(a, b stateCopy) int {
-			return cmp.Or(trueFirst(a.running, b.running), cmp.Compare(b.offset, a.offset))
+		slices.SortStableFunc(copies, func(a, b localTaskState) int {
+			return cmp.Or(compareTrueFirst(a.running, b.running), cmp.Compare(b.offset, a.offset))
 		})
 	}
 	return p
 }
 
-// trueFirst orders true before false.
-func trueFirst(a, b bool) int {
+// compareTrueFirst orders true before false.
+func compareTrueFirst(a, b bool) int {
 	switch {
 	case a == b:
 		return 0
@@ -220,11 +220,11 @@ func (p *assignmentPlan) balanceActiveTasks() {
 			return
 		}
 		has := func(s *memberPlan, t Task) bool {
-			return slices.ContainsFunc(p.copies[t], func(c stateCopy) bool { return c.member.host == s.host })
+			return slices.ContainsFunc(p.copies[t], func(c localTaskState) bool { return c.member.host == s.host })
 		}
 		movable := slices.DeleteFunc(slices.Clone(from.Active), func(t Task) bool { return from.has[t.Subtopology] <= to.has[t.Subtopology] })
 		t := slices.MinFunc(movable, func(a, b Task) int {
-			return cmp.Or(trueFirst(has(to, a), has(to, b)), trueFirst(p.owner[a] != from, p.owner[b] != from))
+			return cmp.Or(compareTrueFirst(has(to, a), has(to, b)), compareTrueFirst(p.owner[a] != from, p.owner[b] != from))
 		})
 		from.Active = slices.DeleteFunc(from.Active, func(other Task) bool { return other == t })
 		from.has[t.Subtopology]--
@@ -266,10 +266,10 @@ func (p *assignmentPlan) addStandbys(work []subtopologyTasks, standbys int) {
 		},
 		func(t Task) *memberPlan {
 			had := func(s *memberPlan) bool {
-				return slices.ContainsFunc(p.copies[t], func(c stateCopy) bool { return c.member == s })
+				return slices.ContainsFunc(p.copies[t], func(c localTaskState) bool { return c.member == s })
 			}
 			return bestMember(p.members, func(s *memberPlan) bool { return elsewhere(t, s) }, func(a, b *memberPlan) int {
-				return cmp.Or(cmp.Compare(shared(t, a), shared(t, b)), trueFirst(had(a) && a.load() <= quota, had(b) && b.load() <= quota), compareLoad(a, b))
+				return cmp.Or(cmp.Compare(shared(t, a), shared(t, b)), compareTrueFirst(had(a) && a.load() <= quota, had(b) && b.load() <= quota), compareLoad(a, b))
 			})
 		},
 	} {

@@ -9,17 +9,17 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func processes(threads ...int) (candidates []candidate) {
+func processes(threads ...int) (candidates []assignorMember) {
 	for p, n := range threads {
 		for range n {
-			candidates = append(candidates, candidate{process: fmt.Sprint("p", p)})
+			candidates = append(candidates, assignorMember{process: fmt.Sprint("p", p)})
 		}
 	}
 	return candidates
 }
 
 // reassign runs the assignor, checks S3, and makes the result the previous assignment.
-func reassign(t *testing.T, candidates []candidate, work []subtopologyTasks, standbys int) (moved int) {
+func reassign(t *testing.T, candidates []assignorMember, work []subtopologyTasks, standbys int) (moved int) {
 	t.Helper()
 	targets := assign(candidates, work, standbys)
 	active, holders, hosts := map[Task]int{}, map[Task][]string{}, map[string]bool{}
@@ -72,7 +72,7 @@ func TestAssignmentsAreCompleteBalancedAndSticky(t *testing.T) {
 			case 1:
 				work[r.IntN(len(work))].tasks = 1 + r.Int32N(12)
 			default:
-				candidates = slices.Insert(candidates, i, candidate{process: fmt.Sprint("p", r.IntN(5))})
+				candidates = slices.Insert(candidates, i, assignorMember{process: fmt.Sprint("p", r.IntN(5))})
 			}
 			reassign(t, candidates, work, standbys)
 			require.Zero(t, reassign(t, candidates, work, standbys), "seed %d: nothing has changed", seed)
@@ -83,7 +83,7 @@ func TestAssignmentsAreCompleteBalancedAndSticky(t *testing.T) {
 func TestANewMemberTakesOnlyItsShare(t *testing.T) {
 	candidates, work := processes(1, 1, 1), []subtopologyTasks{{"0", 12, true}, {"1", 12, false}}
 	reassign(t, candidates, work, 1)
-	require.Equal(t, 6, reassign(t, append(candidates, candidate{process: "new"}), work, 1))
+	require.Equal(t, 6, reassign(t, append(candidates, assignorMember{process: "new"}), work, 1))
 }
 
 func TestTasksOfALostProcessGoToTheirStandbys(t *testing.T) {
@@ -103,7 +103,7 @@ func TestTasksOfALostProcessGoToTheirStandbys(t *testing.T) {
 func TestARestartedProcessGetsTheTasksOnItsDisk(t *testing.T) {
 	candidates, work := processes(1), []subtopologyTasks{{"0", 4, true}}
 	reassign(t, candidates, work, 0)
-	candidates = append(candidates, candidate{process: "back", offsets: []TaskOffset{{Task{"0", 0}, 7}, {Task{"0", 2}, 9}, {Task{"gone", 0}, 1}}})
+	candidates = append(candidates, assignorMember{process: "back", offsets: []TaskOffset{{Task{"0", 0}, 7}, {Task{"0", 2}, 9}, {Task{"gone", 0}, 1}}})
 	reassign(t, candidates, work, 0)
 	require.Equal(t, []Task{{"0", 0}, {"0", 2}}, candidates[1].previous.Active)
 }
@@ -111,7 +111,7 @@ func TestARestartedProcessGetsTheTasksOnItsDisk(t *testing.T) {
 func TestFewTasksAreSpreadOverProcesses(t *testing.T) {
 	candidates := processes(4, 4)
 	reassign(t, candidates, []subtopologyTasks{{"0", 4, false}}, 0)
-	require.Len(t, slices.DeleteFunc(candidates[:4], func(c candidate) bool { return len(c.previous.Active) == 0 }), 2)
+	require.Len(t, slices.DeleteFunc(candidates[:4], func(c assignorMember) bool { return len(c.previous.Active) == 0 }), 2)
 }
 
 func TestStandbysGoToAnotherZone(t *testing.T) {
@@ -120,7 +120,7 @@ func TestStandbysGoToAnotherZone(t *testing.T) {
 		candidates[i].zones = []KeyValue{{"zone", fmt.Sprint(i / 2)}}
 	}
 	reassign(t, candidates, []subtopologyTasks{{"0", 8, true}}, 1)
-	for _, zone := range [][]candidate{candidates[:2], candidates[2:]} {
+	for _, zone := range [][]assignorMember{candidates[:2], candidates[2:]} {
 		tasks := slices.Concat(zone[0].previous.Active, zone[0].previous.Standby, zone[1].previous.Active, zone[1].previous.Standby)
 		slices.SortFunc(tasks, compareTasks)
 		require.Len(t, slices.Compact(tasks), 8)

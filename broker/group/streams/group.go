@@ -60,7 +60,7 @@ type member struct {
 
 // New makes a group that has no record yet.
 func New(id string) *Group {
-	return &Group{validatedEpoch: notValidated, layoutVersion: -1, Roster: roster.New(id, recordTypes, func(id string) *member {
+	return &Group{validatedEpoch: topologyNotValidated, layoutVersion: -1, Roster: roster.New(id, recordTypes, func(id string) *member {
 		return &member{Member: roster.NewMember(id)}
 	})}
 }
@@ -127,8 +127,8 @@ func (e *event) putRecord(k group.RecordType, name string, v roster.RecordValue)
 	e.apply(k, name, v)
 }
 
-// updateLayout recomputes the topology's task and partition counts if the topics have changed.
-func (g *Group) updateLayout(topics roster.Topics) {
+// updateTopologyLayout recomputes the topology's task and partition counts if the topics have changed.
+func (g *Group) updateTopologyLayout(topics roster.Topics) {
 	if g.layoutVersion == topics.Version() {
 		return
 	}
@@ -146,8 +146,8 @@ func (g *Group) updateLayout(topics roster.Topics) {
 // bumpEpoch raises the group epoch if always is set, or if the topics or the assignor's
 // settings have changed during this epoch. The stored hash covers both.
 func (e *event) bumpEpoch(always bool) {
-	e.updateLayout(e.Topics)
-	v := groupValue{roster.Epoch{Epoch: e.Epoch + 1, Hash: e.topicsHash + hashOf(e.Config.Standbys, e.Config.ZoneTags)}, notValidated}
+	e.updateTopologyLayout(e.Topics)
+	v := groupValue{roster.Epoch{Epoch: e.Epoch + 1, Hash: e.topicsHash + hashOf(e.Config.Standbys, e.Config.ZoneTags)}, topologyNotValidated}
 	if e.layout.problem == nil {
 		v.validated = e.topology.Epoch
 	}
@@ -165,7 +165,7 @@ func hashOf(values ...any) uint64 {
 
 // State returns the group's current state. It depends only on the records.
 func (g *Group) State() group.State {
-	if !g.Empty() && g.validatedEpoch == notValidated {
+	if !g.Empty() && g.validatedEpoch == topologyNotValidated {
 		return group.NotReady
 	}
 	return g.Roster.State()
@@ -179,7 +179,7 @@ func (g *Group) Listing() group.Listing {
 // Describe returns the group's description for StreamsGroupDescribe.
 func (g *Group) Describe(topics roster.Topics) Description {
 	d := Description{State: g.State(), Epoch: g.Epoch, AssignmentEpoch: g.Target.Epoch, Topology: *g.topology}
-	if g.updateLayout(topics); g.layout.problem == nil {
+	if g.updateTopologyLayout(topics); g.layout.problem == nil {
 		d.Topology.Subtopologies = slices.Clone(d.Topology.Subtopologies)
 		for i := range d.Topology.Subtopologies {
 			s := &d.Topology.Subtopologies[i]
@@ -191,7 +191,7 @@ func (g *Group) Describe(topics roster.Topics) Description {
 		d.Members = append(d.Members, MemberDescription{
 			MemberID: id, InstanceID: m.memberValue.instance, RackID: m.rack, Epoch: m.Epoch, TopologyEpoch: m.topologyEpoch, Client: m.client,
 			ProcessID: m.process, Endpoint: m.endpoint, Tags: m.tags, Offsets: m.offsets, EndOffsets: m.endOffsets,
-			Assigned: g.names.tasks(m.Assigned.Assignment()), Target: g.names.tasks(g.Targets[id]),
+			Assigned: g.names.partitionsToTasks(m.Assigned.Assignment()), Target: g.names.partitionsToTasks(g.Targets[id]),
 		})
 	}
 	return d

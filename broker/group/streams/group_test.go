@@ -83,7 +83,7 @@ func (w *world) reload() {
 	require.Equal(w.t, w.g.Describe(w), g.Describe(w))
 	for id, m := range w.g.Members {
 		require.Equal(w.t, w.g.names.withStreamsSchema(m.CurrentAssignment).Encode()[:11], g.names.withStreamsSchema(g.Members[id].CurrentAssignment).Encode()[:11])
-		require.Equal(w.t, w.g.names.tasks(m.Revoking.Assignment()), g.names.tasks(g.Members[id].Revoking.Assignment()))
+		require.Equal(w.t, w.g.names.partitionsToTasks(m.Revoking.Assignment()), g.names.partitionsToTasks(g.Members[id].Revoking.Assignment()))
 	}
 	w.g = g
 }

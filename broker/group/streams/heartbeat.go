@@ -24,7 +24,7 @@ func invalidRequest(format string, args ...any) error {
 // shard's goroutine. Errors: group.ErrInvalidRequest, ErrInvalidTopology.
 func (req Request) Check() error {
 	blank := func(s *string) bool { return s != nil && strings.TrimSpace(*s) == "" }
-	long := func(t Task) bool { return len(t.Subtopology) > idBytesMax }
+	long := func(t Task) bool { return len(t.Subtopology) > subtopologyIDBytesMax }
 	switch joins := req.MemberEpoch == group.JoinEpoch; {
 	case blank(&req.MemberID) || blank(req.InstanceID) || blank(req.RackID):
 		return invalidRequest("the member id, the instance id or the rack id is blank")
@@ -35,7 +35,7 @@ func (req Request) Check() error {
 	case joins != (req.Topology != nil):
 		return invalidRequest("a member sends its topology when it joins, and only then")
 	case req.Owned != nil && (slices.ContainsFunc(req.Owned.Active, long) || slices.ContainsFunc(req.Owned.Standby, long)):
-		return invalidRequest("the id of a subtopology takes more than %d bytes", idBytesMax)
+		return invalidRequest("the id of a subtopology takes more than %d bytes", subtopologyIDBytesMax)
 	case !joins:
 		return nil
 	case req.RebalanceTimeout < 0:
@@ -82,7 +82,7 @@ func (e *event) heartbeat(req Request) (Response, error) {
 	claim := roster.HeartbeatSender{MemberID: req.MemberID, InstanceID: stringOrEmpty(req.InstanceID), Epoch: req.MemberEpoch}
 	var owned roster.Assignment
 	if req.Owned != nil {
-		owned = e.names.partitions(*req.Owned)
+		owned = e.names.tasksToPartitions(*req.Owned)
 		claim.Owned = owned.List()
 	}
 	m, err := e.ResolveSender(claim, e.Config.MaxSize, nil)
@@ -113,7 +113,7 @@ func (e *event) heartbeat(req Request) (Response, error) {
 	resp := Response{MemberEpoch: m.Epoch, Config: e.Config, Statuses: e.statuses(m), Missing: e.layout.missing}
 	// A member that reports other tasks may have missed a response.
 	if req.MemberEpoch == group.JoinEpoch || !had.Equal(m.Assigned) || owned != nil && !owned.Equal(m.Assigned.Assignment()) {
-		resp.Assignment = new(e.names.tasks(m.Assigned.Assignment()))
+		resp.Assignment = new(e.names.partitionsToTasks(m.Assigned.Assignment()))
 	}
 	if e.updateEndpoints(); e.endpointEpoch != req.EndpointEpoch {
 		resp.Endpoints = e.endpoints
@@ -127,12 +127,12 @@ func (e *event) checkTasks(m *member, owned *Assignment) error {
 	if owned == nil || e.topology == nil {
 		return nil
 	}
-	if e.updateLayout(e.Topics); e.layout.problem != nil {
+	if e.updateTopologyLayout(e.Topics); e.layout.problem != nil {
 		return nil
 	}
 	for _, t := range slices.Concat(owned.Active, owned.Standby) {
 		id := e.names.ids[t.Subtopology]
-		if n := e.layout.tasks[t.Subtopology]; (t.Partition < 0 || t.Partition >= n) && !m.holds(active.applyTo(id), t.Partition) && !m.holds(standby.applyTo(id), t.Partition) {
+		if n := e.layout.tasks[t.Subtopology]; (t.Partition < 0 || t.Partition >= n) && !m.holdsTask(active.applyTo(id), t.Partition) && !m.holdsTask(standby.applyTo(id), t.Partition) {
 			return invalidRequest("subtopology %.100q has %d tasks, and none of the number %d", t.Subtopology, n, t.Partition)
 		}
 	}
@@ -244,14 +244,14 @@ func (e *event) updateEndpoints() {
 	topics := roster.CacheTopics(e.Topics)
 	for _, id := range e.MemberIDs() {
 		if m := e.Members[id]; m.endpoint != nil {
-			e.endpoints = append(e.endpoints, EndpointPartitions{*m.endpoint, e.inputsOf(topics, m, active), e.inputsOf(topics, m, standby)})
+			e.endpoints = append(e.endpoints, EndpointPartitions{*m.endpoint, e.inputPartitionsOf(topics, m, active), e.inputPartitionsOf(topics, m, standby)})
 		}
 	}
 	e.endpointEpoch = int32(hashOf(e.endpoints) % math.MaxInt32)
 }
 
-// inputsOf lists the input partitions of a member's tasks in one role.
-func (g *Group) inputsOf(topics roster.Topics, m *member, r role) (list []Partitions) {
+// inputPartitionsOf lists the input partitions of a member's tasks in one role.
+func (g *Group) inputPartitionsOf(topics roster.Topics, m *member, r role) (list []Partitions) {
 	for _, s := range g.topology.Subtopologies {
 		tasks := m.Assigned.Partitions(r.applyTo(g.names.ids[s.ID]))
 		if len(tasks) == 0 {

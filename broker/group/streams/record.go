@@ -15,8 +15,8 @@ var recordTypes = roster.RecordTypes{
 	Target: group.StreamsTargetAssignmentMetadataRecord, TargetMember: group.StreamsTargetAssignmentMemberRecord,
 }
 
-// notValidated stands for the topology's epoch while the topics are missing or wrong.
-const notValidated = -1
+// topologyNotValidated stands for the topology's epoch while the topics are missing or wrong.
+const topologyNotValidated = -1
 
 // groupValue is the group's record: its epoch, and the topology epoch that was validated against the topics.
 type groupValue struct {
@@ -80,7 +80,7 @@ func (v groupValue) Encode() []byte {
 }
 
 func readGroup(r *roster.Reader) groupValue {
-	v := groupValue{roster.Epoch{Epoch: r.Int32(), Hash: uint64(r.Int64())}, notValidated}
+	v := groupValue{roster.Epoch{Epoch: r.Int32(), Hash: uint64(r.Int64())}, topologyNotValidated}
 	r.Tags(func(t *roster.Reader) { v.validated = t.Int32() })
 	return v
 }

@@ -52,8 +52,8 @@ func (n *subtopologyIDs) subtopology(id topicID) string {
 	return n.list[binary.BigEndian.Uint32(id[1:])-1]
 }
 
-// partitions converts tasks to partitions of synthetic topics. All unknown subtopologies map to one id that no member holds.
-func (n *subtopologyIDs) partitions(a Assignment) roster.Assignment {
+// tasksToPartitions converts tasks to partitions of synthetic topics. All unknown subtopologies map to one id that no member holds.
+func (n *subtopologyIDs) tasksToPartitions(a Assignment) roster.Assignment {
 	out := roster.Assignment{}
 	for r, tasks := range map[role][]Task{active: a.Active, standby: a.Standby} {
 		for _, t := range tasks {
@@ -65,8 +65,8 @@ func (n *subtopologyIDs) partitions(a Assignment) roster.Assignment {
 	return out
 }
 
-// tasks converts the roster's partitions back to tasks.
-func (n *subtopologyIDs) tasks(a roster.Assignment) (out Assignment) {
+// partitionsToTasks converts the roster's partitions back to tasks.
+func (n *subtopologyIDs) partitionsToTasks(a roster.Assignment) (out Assignment) {
 	for id, partitions := range a {
 		list := &out.Active
 		if roleOf(id) == standby {
@@ -81,7 +81,7 @@ func (n *subtopologyIDs) tasks(a roster.Assignment) (out Assignment) {
 	return out
 }
 
-func (m *member) holds(id topicID, p int32) bool {
+func (m *member) holdsTask(id topicID, p int32) bool {
 	return m.Assigned.Has(id, p) || m.Revoking.Has(id, p)
 }
 
@@ -100,7 +100,7 @@ func (e *event) reconcile(m *member, owned []group.TopicPartitions) {
 		if by := e.Holders[id][p]; roleOf(id) == active && by != "" && by != m.ID {
 			return false
 		}
-		return !slices.ContainsFunc(siblings, func(s *member) bool { return s.holds(active.applyTo(id), p) || s.holds(standby.applyTo(id), p) })
+		return !slices.ContainsFunc(siblings, func(s *member) bool { return s.holdsTask(active.applyTo(id), p) || s.holdsTask(standby.applyTo(id), p) })
 	}
 	// A standby that is to become active stays until the active task is free (S2).
 	target := roster.Assignment{}
@@ -115,14 +115,14 @@ func (e *event) reconcile(m *member, owned []group.TopicPartitions) {
 	if next.Equal(m.CurrentAssignment) {
 		return
 	}
-	next.Assigned = changeRoles(next, target)
+	next.Assigned = switchActiveAndStandby(next, target)
 	e.putRecord(recordTypes.Current, m.ID, next)
 	e.ArmRebalance(e.now, m)
 }
 
-// changeRoles returns c's assignment with each switch between active and standby made in one step
+// switchActiveAndStandby returns c's assignment with each switch between active and standby made in one step
 // (S2). A standby ends as its active task is granted, and begins as its active task is revoked.
-func changeRoles(c roster.CurrentAssignment, target roster.Assignment) roster.PartitionEpochs {
+func switchActiveAndStandby(c roster.CurrentAssignment, target roster.Assignment) roster.PartitionEpochs {
 	out := roster.PartitionEpochs{}
 	for id, partitions := range c.Assigned {
 		for p, epoch := range partitions {
@@ -152,7 +152,7 @@ func (e *event) updateTargetAssignment() {
 		}
 	}
 	ids := e.MemberIDs()
-	candidates, targets := make([]candidate, len(ids)), make([]roster.Assignment, len(ids))
+	candidates, targets := make([]assignorMember, len(ids)), make([]roster.Assignment, len(ids))
 	for i, id := range ids {
 		m := e.Members[id]
 		var zones []KeyValue // one entry per tag key, even if the member repeats the key
@@ -161,10 +161,10 @@ func (e *event) updateTargetAssignment() {
 				zones = append(zones, m.tags[at])
 			}
 		}
-		candidates[i] = candidate{process: m.process, zones: zones, previous: e.names.tasks(e.Targets[id]), offsets: m.offsets}
+		candidates[i] = assignorMember{process: m.process, zones: zones, previous: e.names.partitionsToTasks(e.Targets[id]), offsets: m.offsets}
 	}
 	for i, a := range assign(candidates, work, e.Config.Standbys) {
-		targets[i] = e.names.partitions(a)
+		targets[i] = e.names.tasksToPartitions(a)
 	}
 	e.SetTargets(e.putRecord, e.now, ids, targets)
 }

@@ -18,8 +18,8 @@ const (
 	topologyBytesMax = 512 << 10
 	subtopologiesMax = 1000
 	tasksMax         = 20_000
-	// idBytesMax bounds the id of a subtopology, which each of its tasks repeats.
-	idBytesMax = 255
+	// subtopologyIDBytesMax bounds the id of a subtopology, which each of its tasks repeats.
+	subtopologyIDBytesMax = 255
 )
 
 // Topology is what an application reads and writes.
@@ -76,11 +76,13 @@ func (t Topology) Topics() []string {
 
 // sorted returns t with its subtopologies in the order of their numbers.
 func (t Topology) sorted() Topology {
-	t.Subtopologies = slices.SortedFunc(slices.Values(t.Subtopologies), func(a, b Subtopology) int { return compareIDs(a.ID, b.ID) })
+	t.Subtopologies = slices.SortedFunc(slices.Values(t.Subtopologies), func(a, b Subtopology) int { return compareSubtopologyIDs(a.ID, b.ID) })
 	return t
 }
 
-func compareIDs(a, b string) int { return cmp.Or(cmp.Compare(len(a), len(b)), cmp.Compare(a, b)) }
+func compareSubtopologyIDs(a, b string) int {
+	return cmp.Or(cmp.Compare(len(a), len(b)), cmp.Compare(a, b))
+}
 
 func invalidTopology(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", ErrInvalidTopology, fmt.Sprintf(format, args...))
@@ -123,8 +125,8 @@ func (t Topology) check() error {
 func (t Topology) checkPerTaskCost() error {
 	read := map[string]bool{}
 	for _, s := range t.Subtopologies {
-		if len(s.ID) > idBytesMax {
-			return invalidTopology("the id of a subtopology takes %d bytes, at most %d are allowed", len(s.ID), idBytesMax)
+		if len(s.ID) > subtopologyIDBytesMax {
+			return invalidTopology("the id of a subtopology takes %d bytes, at most %d are allowed", len(s.ID), subtopologyIDBytesMax)
 		}
 		for _, name := range s.Inputs() {
 			if read[name] {
@@ -181,7 +183,7 @@ func (l layout) withPartitionCounts(topics []InternalTopic) []InternalTopic {
 	return topics
 }
 
-func notReady(code StatusCode, format string, args ...any) layout {
+func notReadyLayout(code StatusCode, format string, args ...any) layout {
 	return layout{problem: &Status{code, fmt.Sprintf(format, args...)}}
 }
 
@@ -189,7 +191,7 @@ func notReady(code StatusCode, format string, args ...any) layout {
 // returns a topic's partition count, or 0 if it is missing.
 func (t Topology) computeLayout(existing func(topic string) int32) layout {
 	if err := t.checkPerTaskCost(); err != nil {
-		return notReady(IncorrectlyPartitionedTopics, "Delete the group, because %v.", err)
+		return notReadyLayout(IncorrectlyPartitionedTopics, "Delete the group, because %v.", err)
 	}
 	var absent []string
 	for _, s := range t.Subtopologies {
@@ -200,14 +202,14 @@ func (t Topology) computeLayout(existing func(topic string) int32) layout {
 		}
 	}
 	if len(absent) > 0 {
-		return notReady(MissingSourceTopics, "Source topics %s are missing.", abbreviateNames(absent))
+		return notReadyLayout(MissingSourceTopics, "Source topics %s are missing.", abbreviateNames(absent))
 	}
 	l := layout{partitions: t.repartitionCounts(existing), tasks: map[string]int32{}}
 	count := func(name string) int32 { return cmp.Or(existing(name), l.partitions[name]) }
 	for _, s := range t.Subtopologies {
 		for _, c := range s.Copartitions {
-			if why := s.copartition(c, count, l.partitions); why != "" {
-				return notReady(IncorrectlyPartitionedTopics, "%s", why)
+			if why := s.enforceCopartitioning(c, count, l.partitions); why != "" {
+				return notReadyLayout(IncorrectlyPartitionedTopics, "%s", why)
 			}
 		}
 	}
@@ -222,7 +224,7 @@ func (t Topology) computeLayout(existing func(topic string) int32) layout {
 		}
 	}
 	if total > tasksMax {
-		return notReady(IncorrectlyPartitionedTopics, "The topology has %d tasks, at most %d are allowed. Use fewer partitions, or split the application.", total, tasksMax)
+		return notReadyLayout(IncorrectlyPartitionedTopics, "The topology has %d tasks, at most %d are allowed. Use fewer partitions, or split the application.", total, tasksMax)
 	}
 	return t.withInternalTopics(l, existing)
 }
@@ -237,7 +239,7 @@ func (t Topology) withInternalTopics(l layout, existing func(topic string) int32
 				seen[topic.Name] = true
 				l.missing = append(l.missing, topic)
 			case found != 0 && found != topic.Partitions:
-				return notReady(IncorrectlyPartitionedTopics, "Existing topic %s has different number of partitions: expected %d, found %d", topic.Name, topic.Partitions, found)
+				return notReadyLayout(IncorrectlyPartitionedTopics, "Existing topic %s has different number of partitions: expected %d, found %d", topic.Name, topic.Partitions, found)
 			}
 		}
 	}
@@ -281,9 +283,9 @@ func (t Topology) repartitionCounts(existing func(topic string) int32) map[strin
 	return counts
 }
 
-// copartition stores one common partition count for c's repartition topics in decided. It uses the count of the source and
+// enforceCopartitioning stores one common partition count for c's repartition topics in decided. It uses the count of the source and
 // fixed-size topics if there are any, and otherwise the largest count. It returns the reason for a conflict, or "".
-func (s Subtopology) copartition(c Copartition, count func(topic string) int32, decided map[string]int32) string {
+func (s Subtopology) enforceCopartitioning(c Copartition, count func(topic string) int32, decided map[string]int32) string {
 	fixed, widest := map[string]int32{}, int32(0)
 	for _, i := range c.Sources {
 		fixed[s.Sources[i]] = count(s.Sources[i])

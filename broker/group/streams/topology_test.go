@@ -125,13 +125,13 @@ func TestRepeatsAreRefusedButAStoredTopologyLoads(t *testing.T) {
 		{{Sources: []string{"t", "t"}}},
 		{{ID: "0", Sources: []string{"t"}}, {ID: "1", Sources: []string{"t"}}},
 		{{Sources: []string{"t"}, Repartitions: []InternalTopic{{Name: "t", Partitions: 1}}}},
-		{{ID: strings.Repeat("x", idBytesMax+1), Sources: []string{"t"}}},
+		{{ID: strings.Repeat("x", subtopologyIDBytesMax+1), Sources: []string{"t"}}},
 	} {
 		topology := Topology{Subtopologies: parts}
 		require.ErrorIs(t, Request{MemberID: "m", Owned: &Assignment{}, Topology: &topology}.Check(), ErrInvalidTopology)
 		require.NoError(t, topology.check())
 		require.Contains(t, topology.computeLayout(counts{"t": 1}.of).problem.Detail, "Delete the group")
 	}
-	owned := &Assignment{Standby: []Task{{Subtopology: strings.Repeat("x", idBytesMax+1)}}}
+	owned := &Assignment{Standby: []Task{{Subtopology: strings.Repeat("x", subtopologyIDBytesMax+1)}}}
 	require.ErrorContains(t, Request{MemberID: "m", MemberEpoch: 1, Owned: owned}.Check(), "the id of a subtopology")
 }

@@ -79,19 +79,19 @@ func (r Rights) Host() netip.Addr {
 	return remote.Addr().Unmap().WithZone("")
 }
 
-func (r Rights) question(op access.Operation, resource access.ResourceType, name string) Question {
+func (r Rights) newAccessCheck(op access.Operation, resource access.ResourceType, name string) Question {
 	return Question{Principal: r.Principal, Host: r.Host(), Operation: op, Resource: resource, Name: name}
 }
 
 // Has reports whether the caller holds a right, ignoring report-only mode. If either of two rights
 // suffices, use it for the first, so that a denial of the second is still reported.
 func (r Rights) Has(op access.Operation, resource access.ResourceType, name string) bool {
-	return r.Authorizer == nil || r.Authorizer.Decide(r.question(op, resource, name)).Allowed
+	return r.Authorizer == nil || r.Authorizer.Decide(r.newAccessCheck(op, resource, name)).Allowed
 }
 
 // HasSome reports whether the caller holds a right on at least one resource of a type.
 func (r Rights) HasSome(op access.Operation, resource access.ResourceType) bool {
-	return r.Authorizer == nil || r.Authorizer.loaded.Load() && r.Authorizer.rules().AllowsSome(r.question(op, resource, ""))
+	return r.Authorizer == nil || r.Authorizer.loaded.Load() && r.Authorizer.rules().AllowsSome(r.newAccessCheck(op, resource, ""))
 }
 
 // MayList reports whether a list may include a resource that the caller did not name.
@@ -101,7 +101,7 @@ func (r Rights) MayList(op access.Operation, resource access.ResourceType, name 
 
 // MayListAll reports whether a list may include every resource of a type.
 func (r Rights) MayListAll(op access.Operation, resource access.ResourceType) bool {
-	return r.Authorizer == nil || r.Authorizer.ReportOnly() || r.Ready() && r.Authorizer.rules().AllowsAll(r.question(op, resource, ""))
+	return r.Authorizer == nil || r.Authorizer.ReportOnly() || r.Ready() && r.Authorizer.rules().AllowsAll(r.newAccessCheck(op, resource, ""))
 }
 
 // May reports whether a request that needs a right may go on. It records a denial.
@@ -110,7 +110,7 @@ func (r Rights) May(op access.Operation, resource access.ResourceType, name stri
 	if a == nil {
 		return true
 	}
-	q := r.question(op, resource, name)
+	q := r.newAccessCheck(op, resource, name)
 	d := a.Decide(q)
 	if !d.Allowed {
 		a.missing.add(q)

@@ -97,7 +97,7 @@ func (r *Rules) Decide(q Question) Decision {
 		for _, f.Principal = range [...]string{q.Principal, anyUser} {
 			for _, a := range r.tables.Find(f) {
 				switch {
-				case !applies(a, q):
+				case !matchesOperationAndHost(a, q):
 				case a.Permission == access.Deny:
 					return Decision{Ground: ByACL, ACL: a}
 				case !d.Allowed:
@@ -154,7 +154,7 @@ func (r *Rules) AllowsSome(q Question) bool {
 		if q.Name = a.Name; a.Pattern == access.Prefixed {
 			q.Name += unmatchedName
 		}
-		if applies(a, q) && r.Decide(q).Allowed {
+		if matchesOperationAndHost(a, q) && r.Decide(q).Allowed {
 			return true
 		}
 	}
@@ -179,8 +179,8 @@ func (r *Rules) AllowsAll(q Question) bool {
 	return true
 }
 
-// applies compares an ACL's operation and host with the question's.
-func applies(a access.ACL, q Question) bool {
+// matchesOperationAndHost compares an ACL's operation and host with the question's.
+func matchesOperationAndHost(a access.ACL, q Question) bool {
 	operation := a.Operation == q.Operation || a.Operation == access.All || a.Permission == access.Allow && Implies(a.Operation, q.Operation)
 	return operation && matchesHost(a.Host, q.Host)
 }

@@ -59,7 +59,7 @@ func TokenSource(m jaas.Module, tokenURL string) (func() (string, error), error)
 	if grant.ClientID == "" || grant.ClientSecret == "" || tokenURL == "" {
 		return nil, errors.New("OAUTHBEARER needs sasl.oauthbearer.token.endpoint.url, a client id and a client secret")
 	}
-	client, err := providerClient(m, tokenURL)
+	client, err := oauthProviderHTTPClient(m, tokenURL)
 	if err != nil {
 		return nil, err
 	}
@@ -76,9 +76,9 @@ func TokenSource(m jaas.Module, tokenURL string) (func() (string, error), error)
 	}, nil
 }
 
-// providerClient returns the client for an OAuth provider. As in Kafka, the JAAS options
+// oauthProviderHTTPClient returns the client for an OAuth provider. As in Kafka, the JAAS options
 // ssl.* configure its TLS. It follows no redirect, which could lead from HTTPS to HTTP.
-func providerClient(m jaas.Module, address string) (*http.Client, error) {
+func oauthProviderHTTPClient(m jaas.Module, address string) (*http.Client, error) {
 	u, err := url.Parse(address)
 	if err != nil {
 		return nil, withoutURL(err)

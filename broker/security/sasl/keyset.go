@@ -79,7 +79,7 @@ func (k *keySet) refreshLoop(ctx context.Context, report func(error)) {
 		}
 		keys := k.keys // no lock needed: only this goroutine writes k.keys
 		if err == nil {
-			keys, err = nextKeys(keys, text)
+			keys, err = updatedSigningKeys(keys, text)
 		}
 		report(err)
 		pause := k.cfg.Refresh
@@ -111,9 +111,9 @@ func (k *keySet) refreshLoop(ctx context.Context, report func(error)) {
 // errNoKeys reports an empty key set, which is how a provider revokes all its keys.
 var errNoKeys = errors.New("the key set is empty")
 
-// nextKeys parses the provider's JWKS response and returns the keys to use, which are valid even if it also returns an error. A
+// updatedSigningKeys parses the provider's JWKS response and returns the keys to use, which are valid even if it also returns an error. A
 // listed key that fails to parse keeps its old value.
-func nextKeys(old jwk.Set, answer []byte) (jwk.Set, error) {
+func updatedSigningKeys(old jwk.Set, answer []byte) (jwk.Set, error) {
 	var set struct {
 		Keys []json.RawMessage `json:"keys"`
 	}

@@ -30,7 +30,7 @@ func loginModule(file, listener, name string, m config.SASLMechanism) (jaas.Modu
 		modules, err = jaas.Parse(m.JAAS)
 	} else if file != "" {
 		source = file
-		modules, err = serverSection(file, listener)
+		modules, err = readJAASServerSection(file, listener)
 	}
 	if err != nil {
 		return jaas.Module{}, fmt.Errorf("%s: %w", source, err)
@@ -51,7 +51,7 @@ func isKafkaLoginModule(class string) bool {
 	return class == plainModule || class == scramModule || class == oauthModule
 }
 
-func serverSection(file, listener string) ([]jaas.Module, error) {
+func readJAASServerSection(file, listener string) ([]jaas.Module, error) {
 	text, err := textfile.Read(file)
 	if err != nil {
 		return nil, err

@@ -15,7 +15,7 @@ func TestAJAASFileIsReadLikeAConfigurationFile(t *testing.T) {
 	for _, saved := range []string{"\xef\xbb\xbf" + text, utf16} {
 		file := filepath.Join(t.TempDir(), "jaas.conf")
 		require.NoError(t, os.WriteFile(file, []byte(saved), 0o600))
-		modules, err := serverSection(file, "L")
+		modules, err := readJAASServerSection(file, "L")
 		require.NoError(t, err)
 		require.Len(t, modules, 1)
 		require.Equal(t, "pä", modules[0].Options["user_a"])

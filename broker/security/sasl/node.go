@@ -35,7 +35,7 @@ func (s *Service) AcceptNode(listener, mechanism string) (Exchange, error) {
 		if over = err != nil || id.proven; !over {
 			return reply, "", nil
 		}
-		s.logins.WithLabelValues(m.name, resultOf(err)).Inc()
+		s.logins.WithLabelValues(m.name, resultMetricLabel(err)).Inc()
 		if err != nil {
 			s.delayFailure(ctx)
 			return nil, id.principal(), err
@@ -49,7 +49,7 @@ func (s *Service) AcceptNode(listener, mechanism string) (Exchange, error) {
 func (s *Service) WatchNode(listener, mechanism, principal string, revoke func()) (stop func(), err error) {
 	user := strings.TrimPrefix(principal, "User:")
 	kind, scram := access.ParseMechanism(mechanism)
-	if !scram || user == s.listeners[listener][mechanism].ownUser() {
+	if !scram || user == s.listeners[listener][mechanism].nodeSCRAMUser() {
 		return nil, nil
 	}
 	return s.watchUser(identity{user: user, stored: kind}, revoke)

@@ -21,14 +21,14 @@ var bearerMessage = regexp.MustCompile(`^[ny],(?:a=(` + saslName + `))?,\x01(?:[
 	`auth=(?i:bearer) +(([\w-]+)\.[\w-]+\.([\w-]*))\x01(?:[A-Za-z]+=[^\x01]*\x01)*\x01$`)
 
 func (s *Service) oauthServer(ctx context.Context, m *mechanism) (func(bool) exchangeStep, error) {
-	client, err := providerClient(m.module, m.OAuth.KeysURL)
+	client, err := oauthProviderHTTPClient(m.module, m.OAuth.KeysURL)
 	if err != nil {
 		return nil, err
 	}
 	keys := newKeySet(m.OAuth, client)
 	s.wg.Go(func() {
 		keys.refreshLoop(ctx, func(err error) {
-			s.keyReads.WithLabelValues(resultOf(err)).Inc()
+			s.keyReads.WithLabelValues(resultMetricLabel(err)).Inc()
 			if errors.Is(err, errNoKeys) {
 				s.cfg.Logger.Warn("the key set at sasl.oauthbearer.jwks.endpoint.url is empty, so every token is refused until the provider publishes a key")
 			} else if err != nil {

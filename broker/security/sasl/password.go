@@ -34,7 +34,7 @@ func (s *Service) CheckPassword(ctx context.Context, caller audit.Caller, listen
 func (s *Service) finishAttempt(ctx context.Context, caller audit.Caller, login Login, mechanism string, err error) {
 	caller.Principal = login.Principal
 	if mechanism != "" {
-		s.logins.WithLabelValues(mechanism, resultOf(err)).Inc()
+		s.logins.WithLabelValues(mechanism, resultMetricLabel(err)).Inc()
 	}
 	s.cfg.Audit.Login(caller, mechanism, err)
 	if err != nil {

@@ -318,7 +318,7 @@ func FuzzTokens(f *testing.F) {
 			require.True(t, !id.proven || id.user != "" && id.expires.After(time.Now()))
 		},
 		func(t *testing.T, answer, _ string) {
-			next, err := nextKeys(keys.keysFor(t.Context(), "a"), []byte(answer))
+			next, err := updatedSigningKeys(keys.keysFor(t.Context(), "a"), []byte(answer))
 			require.Equal(t, errors.Is(err, errNoKeys), next.Len() == 0)
 		},
 	}

@@ -41,7 +41,7 @@ type scramExchange struct {
 
 func (s *Service) scramServer(m *mechanism) func(bool) exchangeStep {
 	kind, _ := access.ParseMechanism(m.name)
-	own := nodeCredential{user: m.ownUser(), password: m.module.Options["password"]}
+	own := nodeCredential{user: m.nodeSCRAMUser(), password: m.module.Options["password"]}
 	return func(node bool) exchangeStep {
 		x := scramExchange{serverNonce: rand.Text(), find: func(user string) (access.Credential, identity) {
 			users := s.users()

@@ -54,8 +54,8 @@ type mechanism struct {
 	start func(node bool) exchangeStep
 }
 
-// ownUser returns the SCRAM user that this node logs in as, or "".
-func (m *mechanism) ownUser() string {
+// nodeSCRAMUser returns the SCRAM user that this node logs in as, or "".
+func (m *mechanism) nodeSCRAMUser() string {
 	if m.module.Options["password"] == "" {
 		return ""
 	}
@@ -146,7 +146,7 @@ func (s *Service) registerMetrics() {
 	}
 }
 
-func resultOf(err error) string {
+func resultMetricLabel(err error) string {
 	if err != nil {
 		return "failed"
 	}

@@ -114,7 +114,7 @@ func (s *Session) HandleToken(ctx context.Context, token []byte) (reply []byte, 
 		s.unwatch, err = s.service.watchUser(id, s.revoke)
 	}
 	s.caller.Principal, s.next = id.principal(), nil
-	s.service.logins.WithLabelValues(s.mechanism.name, resultOf(err)).Inc()
+	s.service.logins.WithLabelValues(s.mechanism.name, resultMetricLabel(err)).Inc()
 	if err != nil {
 		return nil, 0, s.errorForClient(s.Fail(ctx, err))
 	}

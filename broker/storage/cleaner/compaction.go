@@ -252,8 +252,8 @@ type SegmentRun struct {
 // neighbour only if it is at most this many times larger.
 const mergeSizeRatioMax = 4
 
-// rewriteInputFactor is how many times segment.bytes one rewrite reads at most.
-const rewriteInputFactor = 8
+// rewriteInputSegmentsMax is how many times segment.bytes one rewrite reads at most.
+const rewriteInputSegmentsMax = 8
 
 // segmentGroup is a range of adjacent segments that may be rewritten as one.
 type segmentGroup struct {
@@ -304,7 +304,7 @@ func groupsToRuns(s CompactionState, segments []CompactionSegment, groups []segm
 // offsets) and merging them is worth the copying.
 func shouldMerge(segments []CompactionSegment, a, b segmentGroup, l CompactionLimits) bool {
 	span := segments[b.last].Next - segments[a.first].Base
-	if a.unknown || b.unknown || a.live+b.live > l.SegmentBytes || a.raw+b.raw > rewriteInputFactor*l.SegmentBytes || a.raw+b.raw > math.MaxInt32 || span > math.MaxInt32 {
+	if a.unknown || b.unknown || a.live+b.live > l.SegmentBytes || a.raw+b.raw > rewriteInputSegmentsMax*l.SegmentBytes || a.raw+b.raw > math.MaxInt32 || span > math.MaxInt32 {
 		return false
 	}
 	switch {

@@ -76,7 +76,7 @@ func (p *pass) rewrite(run SegmentRun, bound cluster.Offset, txns *txnTracker) e
 	}
 	if err == nil && (r.changed || len(before) > 1) {
 		if err = wrapInterrupted(p.src.Install(r.rw, r.removed)); err == nil {
-			return r.storeNewCounts(before)
+			return r.storeNewSegmentCounts(before)
 		}
 	}
 	abort := func(*locallog.Log) error { return r.rw.Abort() }
@@ -173,7 +173,7 @@ func (r *rewriter) filterControlBatch(b recordbatch.Batch) (f recordbatch.Filter
 	filter := recordbatch.Filter{Keep: func(recordbatch.KeyedRecord) bool { return true }}
 	if !needed {
 		filter.DeleteHorizon = r.deleteHorizon()
-	} else if t, ok := r.aborted.endedAt(b.ProducerID(), b.BaseOffset()); ok {
+	} else if t, ok := r.aborted.findByMarkerOffset(b.ProducerID(), b.BaseOffset()); ok {
 		r.aborts = append(r.aborts, t)
 	}
 	r.out, f, err = r.decoder.AppendFiltered(r.out, b, filter)
@@ -245,8 +245,8 @@ func (r *rewriter) flush() error {
 	return r.c.Pace(r.ctx, bytes)
 }
 
-// storeNewCounts stores the new segments' counts in the index.
-func (r *rewriter) storeNewCounts(before []locallog.SegmentInfo) error {
+// storeNewSegmentCounts stores the new segments' counts in the index.
+func (r *rewriter) storeNewSegmentCounts(before []locallog.SegmentInfo) error {
 	var segments []keyindex.Segment
 	for _, info := range r.rw.Segments() {
 		i := slices.IndexFunc(r.tallies, func(t *keyindex.SegmentCounter) bool { return t.Base() == info.Base })

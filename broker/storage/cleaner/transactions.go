@@ -29,18 +29,18 @@ func (a abortedTxns) containsBatch(b recordbatch.Batch) bool {
 	if len(a) == 0 || !b.IsTransactional() || b.IsControl() {
 		return false
 	}
-	t, ok := a.endingFrom(b.ProducerID(), b.NextOffset())
+	t, ok := a.firstEndingAtOrAfter(b.ProducerID(), b.NextOffset())
 	return ok && b.BaseOffset() >= t.First
 }
 
-// endedAt returns the producer's aborted transaction whose abort marker is at the given offset.
-func (a abortedTxns) endedAt(id cluster.ProducerID, marker cluster.Offset) (producerstate.AbortedTxn, bool) {
-	t, ok := a.endingFrom(id, marker)
+// findByMarkerOffset returns the producer's aborted transaction whose abort marker is at the given offset.
+func (a abortedTxns) findByMarkerOffset(id cluster.ProducerID, marker cluster.Offset) (producerstate.AbortedTxn, bool) {
+	t, ok := a.firstEndingAtOrAfter(id, marker)
 	return t, ok && t.Last == marker
 }
 
-// endingFrom returns the producer's first aborted transaction whose marker is at or above o.
-func (a abortedTxns) endingFrom(id cluster.ProducerID, o cluster.Offset) (producerstate.AbortedTxn, bool) {
+// firstEndingAtOrAfter returns the producer's first aborted transaction whose marker is at or above o.
+func (a abortedTxns) firstEndingAtOrAfter(id cluster.ProducerID, o cluster.Offset) (producerstate.AbortedTxn, bool) {
 	txns := a[id]
 	if i := sort.Search(len(txns), func(i int) bool { return txns[i].Last >= o }); i < len(txns) {
 		return txns[i], true
@@ -60,7 +60,7 @@ type txnTracker struct {
 }
 
 func (p *pass) newTxnTracker(s CompactionState) *txnTracker {
-	t := &txnTracker{pass: p, need: needsTransactions(s), first: s.Segments[0].Base}
+	t := &txnTracker{pass: p, need: needsTxnTracking(s), first: s.Segments[0].Base}
 	t.rewind()
 	return t
 }
@@ -68,7 +68,7 @@ func (p *pass) newTxnTracker(s CompactionState) *txnTracker {
 // rewind goes back to the start of the log.
 func (t *txnTracker) rewind() { t.open, t.at = map[cluster.ProducerID]struct{}{}, t.first }
 
-func needsTransactions(s CompactionState) bool {
+func needsTxnTracking(s CompactionState) bool {
 	for _, seg := range s.Segments {
 		if seg.Known && seg.Counts.Markers > 0 {
 			return true

@@ -17,11 +17,11 @@ func (p *Partition) DeadOffsets(from, to cluster.Offset) iter.Seq2[cluster.Offse
 	return func(yield func(cluster.Offset, error) bool) {
 		next, stop := iter.Pull2(p.db.Scan(store.KeyIndexDeadRange(p.meta.id, from, to)))
 		defer stop()
-		var open deadListHeap
+		var open deadOffsetIteratorHeap
 		for e, err, more := next(); more || len(open) > 0; {
 			// The scan orders the lists by segment base offset, then by their first offset.
 			for more && err == nil && (len(open) == 0 || store.KeyIndexFirstDeadOffset(e.Key) <= open[0].offset) {
-				heap.Push(&open, &deadList{store.KeyIndexFirstDeadOffset(e.Key), append([]byte(nil), e.Value...)})
+				heap.Push(&open, &deadOffsetIterator{store.KeyIndexFirstDeadOffset(e.Key), append([]byte(nil), e.Value...)})
 				e, err, more = next()
 			}
 			if err != nil {
@@ -72,13 +72,13 @@ func (d *DeadCursor) Has(o cluster.Offset) (bool, error) {
 // Close releases the database.
 func (d *DeadCursor) Close() { d.stop() }
 
-// deadList iterates over one encoded list of the offsets of removable records.
-type deadList struct {
+// deadOffsetIterator iterates over one encoded list of the offsets of removable records.
+type deadOffsetIterator struct {
 	offset cluster.Offset
 	rest   []byte
 }
 
-func (r *deadList) next() (ended bool, err error) {
+func (r *deadOffsetIterator) next() (ended bool, err error) {
 	if len(r.rest) == 0 {
 		return true, nil
 	}
@@ -91,14 +91,14 @@ func (r *deadList) next() (ended bool, err error) {
 	return false, nil
 }
 
-// deadListHeap is a min-heap of lists, ordered by their current offset.
-type deadListHeap []*deadList
+// deadOffsetIteratorHeap is a min-heap of lists, ordered by their current offset.
+type deadOffsetIteratorHeap []*deadOffsetIterator
 
-func (r deadListHeap) Len() int           { return len(r) }
-func (r deadListHeap) Less(i, j int) bool { return r[i].offset < r[j].offset }
-func (r deadListHeap) Swap(i, j int)      { r[i], r[j] = r[j], r[i] }
-func (r *deadListHeap) Push(x any)        { *r = append(*r, x.(*deadList)) }
-func (r *deadListHeap) Pop() any {
+func (r deadOffsetIteratorHeap) Len() int           { return len(r) }
+func (r deadOffsetIteratorHeap) Less(i, j int) bool { return r[i].offset < r[j].offset }
+func (r deadOffsetIteratorHeap) Swap(i, j int)      { r[i], r[j] = r[j], r[i] }
+func (r *deadOffsetIteratorHeap) Push(x any)        { *r = append(*r, x.(*deadOffsetIterator)) }
+func (r *deadOffsetIteratorHeap) Pop() any {
 	old := *r
 	last := old[len(old)-1]
 	*r = old[:len(old)-1]

@@ -18,10 +18,10 @@ const (
 	// while it grows. Pending dead offsets take 1/deadShare. Half of the memory is
 	// headroom for the garbage collector.
 	tableShare, deadShare = 4, 8
-	// yieldEvery is how many keys or records are processed before yielding the CPU: some
+	// recordsPerYield is how many keys or records are processed before yielding the CPU: some
 	// tens of microseconds of work.
-	yieldEvery = 32
-	keysMin    = 64
+	recordsPerYield = 32
+	keysMin         = 64
 )
 
 // Feed adds records below the last stable offset to the key index, in log order. After
@@ -125,7 +125,7 @@ func (p *Partition) countBatch(s *Segment, d *recordbatch.Decoder, b recordbatch
 		if err != nil {
 			return records, err
 		}
-		if records++; records%yieldEvery == 0 {
+		if records++; records%recordsPerYield == 0 {
 			background.Yield()
 		}
 		s.Records++
@@ -191,8 +191,8 @@ func (f *Feed) Commit(at Position) (FeedStats, error) {
 	return f.stats, err
 }
 
-// bulkKeys is the default of Config.BulkKeys.
-const bulkKeys = 1 << 15
+// defaultBulkIngestKeys is the default of Config.BulkKeys.
+const defaultBulkIngestKeys = 1 << 15
 
 // mergeWriter receives the database writes of one merge into the key index.
 type mergeWriter interface {
@@ -264,7 +264,7 @@ func (f *Feed) updateKeys(to mergeWriter, keys []slot) (fresh int64, err error) 
 	to.NextTable()
 	var key, value, text []byte
 	for i, s := range keys {
-		if i%yieldEvery == 0 {
+		if i%recordsPerYield == 0 {
 			background.Yield()
 		}
 		text = s.hash.append(text[:0])
@@ -274,7 +274,7 @@ func (f *Feed) updateKeys(to mergeWriter, keys []slot) (fresh int64, err error) 
 			return 0, err
 		}
 		if known {
-			l, err := decodeLatest(old)
+			l, err := decodeLatestRecord(old)
 			if err != nil {
 				return 0, err
 			}

@@ -57,7 +57,7 @@ func Open(cfg Config) (*Index, error) {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	if cfg.BulkKeys == 0 {
-		cfg.BulkKeys = bulkKeys
+		cfg.BulkKeys = defaultBulkIngestKeys
 	}
 	x := &Index{cfg: cfg}
 	db, err := x.open()
@@ -396,7 +396,7 @@ func (p *Partition) Sweep(below cluster.Offset) (removed int64, err error) {
 		if err != nil {
 			return removed, err
 		}
-		latest, err := decodeLatest(e.Value)
+		latest, err := decodeLatestRecord(e.Value)
 		if err != nil {
 			return removed, err
 		}

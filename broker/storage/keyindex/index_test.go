@@ -432,13 +432,13 @@ func TestTableGrowsPastItsSize(t *testing.T) {
 	require.Equal(t, want, all)
 	tab.clear()
 	require.Empty(t, tab.sorted())
-	require.Len(t, tab.slots, initialTableSlots+slotsSpare, "it had more than it is meant for")
+	require.Len(t, tab.slots, initialTableSlots+overflowSlots, "it had more than it is meant for")
 }
 
 func TestSortOffsets(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	for _, within := range []int64{1, 100, 1 << 20, math.MaxInt64} {
-		for _, n := range []int{0, 1, directSortMax, directSortMax + 1, 100_000} {
+		for _, n := range []int{0, 1, sortWithoutYieldMax, sortWithoutYieldMax + 1, 100_000} {
 			a := make([]cluster.Offset, n)
 			for i := range a {
 				a[i] = cluster.Offset(rng.Int64N(within))
@@ -477,7 +477,7 @@ func TestCodecs(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, m, back)
 	l := latestRecord{1 << 50, 1 << 30, true}
-	value, err := decodeLatest(l.append(nil))
+	value, err := decodeLatestRecord(l.append(nil))
 	require.NoError(t, err)
 	require.Equal(t, l, value)
 	for _, bad := range [][]byte{nil, {1}, s.encode()[:5], {0}} {
@@ -486,7 +486,7 @@ func TestCodecs(t *testing.T) {
 	}
 	_, err = decodeMeta(m.encode()[:40])
 	require.ErrorIs(t, err, ErrCorrupt)
-	_, err = decodeLatest([]byte{0x80})
+	_, err = decodeLatestRecord([]byte{0x80})
 	require.ErrorIs(t, err, ErrCorrupt)
 }
 

@@ -101,7 +101,7 @@ func (f *Feed) AddEntry(e Entry) error {
 	if err := f.mergeIfFull(1); err != nil {
 		return err
 	}
-	if f.stats.Records++; f.stats.Records%yieldEvery == 0 {
+	if f.stats.Records++; f.stats.Records%recordsPerYield == 0 {
 		background.Yield()
 	}
 	f.p.segments[f.at].Count(e)

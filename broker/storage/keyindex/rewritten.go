@@ -150,7 +150,7 @@ func (c *Recount) lookUpKeys() (err error) {
 	defer func() { err = errors.Join(err, seeker.Close()) }()
 	var key, text []byte
 	for i, s := range c.slots {
-		if i%yieldEvery == 0 {
+		if i%recordsPerYield == 0 {
 			background.Yield()
 		}
 		text = s.hash.append(text[:0])
@@ -162,7 +162,7 @@ func (c *Recount) lookUpKeys() (err error) {
 		if !known {
 			continue // the key's tombstone was removed, so this is its only record
 		}
-		l, err := decodeLatest(value)
+		l, err := decodeLatestRecord(value)
 		if err != nil {
 			return err
 		}

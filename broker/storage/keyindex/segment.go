@@ -131,7 +131,7 @@ func (l latestRecord) append(dst []byte) []byte {
 	return binary.AppendUvarint(dst, uint64(l.bytes)<<1|uint64(boolToInt(l.tombstone)))
 }
 
-func decodeLatest(b []byte) (latestRecord, error) {
+func decodeLatestRecord(b []byte) (latestRecord, error) {
 	offset, n := binary.Uvarint(b)
 	if n > 0 {
 		if size, m := binary.Uvarint(b[n:]); m > 0 {

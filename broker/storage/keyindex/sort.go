@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// directSortMax is the most offsets sorted without yielding: tens of microseconds of work.
-	directSortMax = 1 << 10
+	// sortWithoutYieldMax is the most offsets sorted without yielding: tens of microseconds of work.
+	sortWithoutYieldMax = 1 << 10
 	// sortYieldInterval is how many offsets are scanned between yields of the CPU.
 	sortYieldInterval = 1 << 14
 	radixBits         = 8
@@ -19,7 +19,7 @@ const (
 // sortOffsets sorts in place and yields the CPU regularly. It partitions the offsets
 // by their highest differing bits (radix sort) until the buckets are small.
 func sortOffsets(a []cluster.Offset) {
-	if len(a) <= directSortMax {
+	if len(a) <= sortWithoutYieldMax {
 		slices.Sort(a)
 		background.Yield()
 		return

@@ -26,7 +26,7 @@ func newSlot(h hash, l latestRecord) slot {
 // table is an in-memory hash table from a key's hash to its latest record. The highest bits of the hash choose the slot, so
 // the entries are nearly sorted.
 type table struct {
-	slots []slot // the length is a power of two plus slotsSpare
+	slots []slot // the length is a power of two plus overflowSlots
 	shift int    // hash.hi >> shift is a key's home slot
 	used  int
 	max   int
@@ -35,8 +35,8 @@ type table struct {
 const (
 	// initialTableSlots is how many slots a table has at first; it grows with its keys.
 	initialTableSlots = 1 << 10
-	// slotsSpare extra slots take the probes that run past the end.
-	slotsSpare = 1 << 8
+	// overflowSlots extra slots take the probes that run past the end.
+	overflowSlots = 1 << 8
 	// slotsPerYield is how many slots are visited between yields of the CPU.
 	slotsPerYield = 1 << 12
 	// A table grows once tableLoadQuarters/4 of its slots are used.
@@ -51,7 +51,7 @@ func newTable(max int) *table {
 }
 
 func (t *table) allocate(slots int) {
-	t.slots, t.used = make([]slot, slots+slotsSpare), 0
+	t.slots, t.used = make([]slot, slots+overflowSlots), 0
 	t.shift = bits.LeadingZeros64(uint64(slots - 1))
 }
 
@@ -60,7 +60,7 @@ func (t *table) roomFor(n int) bool { return t.used+n <= t.max }
 
 // put adds a record and returns the one of the same key that it replaces.
 func (t *table) put(s slot) (old slot, replaced bool) {
-	if t.used >= (len(t.slots)-slotsSpare)*tableLoadQuarters/4 {
+	if t.used >= (len(t.slots)-overflowSlots)*tableLoadQuarters/4 {
 		t.grow()
 	}
 	for {
@@ -81,7 +81,7 @@ func (t *table) put(s slot) (old slot, replaced bool) {
 
 func (t *table) grow() {
 	small := t.slots
-	t.allocate(2 * (len(small) - slotsSpare))
+	t.allocate(2 * (len(small) - overflowSlots))
 	for i, s := range small {
 		if i%slotsPerYield == 0 {
 			background.Yield()
@@ -116,7 +116,7 @@ func (t *table) sorted() []slot {
 
 func (t *table) clear() {
 	t.used = 0
-	if len(t.slots) > 4*t.max+slotsSpare && len(t.slots) > initialTableSlots+slotsSpare { // one batch had more keys than the table is meant for
+	if len(t.slots) > 4*t.max+overflowSlots && len(t.slots) > initialTableSlots+overflowSlots { // one batch had more keys than the table is meant for
 		t.allocate(initialTableSlots)
 		return
 	}

@@ -46,16 +46,16 @@ func (l *Log) abortedTxnsInRange(s *segmentList, from, to cluster.Offset, check 
 		if err != nil {
 			return nil, err
 		}
-		if txns = more; complete || i+1 < len(s.list) && seg.Next() >= to && l.decidedBelow(seg) >= to {
+		if txns = more; complete || i+1 < len(s.list) && seg.Next() >= to && l.stableOffsetAtSegmentEnd(seg) >= to {
 			break
 		}
 	}
 	return txns, nil
 }
 
-// decidedBelow returns the first offset of the earliest transaction that is still open at the end of a sealed segment. It
+// stableOffsetAtSegmentEnd returns the first offset of the earliest transaction that is still open at the end of a sealed segment. It
 // reads the producer snapshot at that end once, and returns 0 if there is no snapshot.
-func (l *Log) decidedBelow(seg *segment.Segment) cluster.Offset {
+func (l *Log) stableOffsetAtSegmentEnd(seg *segment.Segment) cluster.Offset {
 	below, known := seg.DecidedBelow()
 	if known {
 		return below

@@ -48,7 +48,7 @@ func (l *Log) Append(batches []byte) (AppendInfo, error) {
 	}
 	l.writing.Lock()
 	defer l.writing.Unlock()
-	l.ensureWriterSlot()
+	l.ensureOpenFileSlot()
 	if err := l.checkUsable(); err != nil { // a background sync by Writers may have failed
 		return info, err
 	}

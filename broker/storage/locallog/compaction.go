@@ -31,24 +31,24 @@ type compactionCheckpoint struct {
 	durableBelow cluster.Offset
 }
 
-const compactionSumKey = "checksum: "
+const compactionChecksumKey = "checksum: "
 
 // encode writes the file. Its checksum covers the log's identity too.
 func (c compactionCheckpoint) encode(identity string) []byte {
 	text := fmt.Sprintf("version: 0\nremoved_below: %d\nrewritten_below: %d\n", c.removedBelow, c.durableBelow)
-	return fmt.Appendf(nil, "%s%s%d\n", text, compactionSumKey, crc32.ChecksumIEEE([]byte(identity+text)))
+	return fmt.Appendf(nil, "%s%s%d\n", text, compactionChecksumKey, crc32.ChecksumIEEE([]byte(identity+text)))
 }
 
-var errBadCompaction = errors.New("malformed " + CompactionName)
+var errBadCompactionCheckpoint = errors.New("malformed " + CompactionName)
 
-func parseCompaction(data []byte) (compactionCheckpoint, error) {
+func parseCompactionCheckpoint(data []byte) (compactionCheckpoint, error) {
 	c := compactionCheckpoint{known: true}
 	seen := 0
 	for lines := bufio.NewScanner(bytes.NewReader(data)); lines.Scan(); {
 		key, value, _ := strings.Cut(lines.Text(), ":")
 		n, err := strconv.ParseInt(strings.TrimSpace(value), 10, 64)
 		if err != nil || n < 0 {
-			return c, fmt.Errorf("%w: %q", errBadCompaction, lines.Text())
+			return c, fmt.Errorf("%w: %q", errBadCompactionCheckpoint, lines.Text())
 		}
 		switch key {
 		case "version":
@@ -65,37 +65,37 @@ func parseCompaction(data []byte) (compactionCheckpoint, error) {
 		seen++
 	}
 	if seen < 3 {
-		return c, fmt.Errorf("%w: %d lines", errBadCompaction, seen)
+		return c, fmt.Errorf("%w: %d lines", errBadCompactionCheckpoint, seen)
 	}
 	return c, nil
 }
 
-func (l *Log) compactionName() string { return path.Join(l.config.Dir, CompactionName) }
+func (l *Log) compactionCheckpointPath() string { return path.Join(l.config.Dir, CompactionName) }
 
 // errNewerCompactionVersion: a newer release wrote the compaction checkpoint.
 var errNewerCompactionVersion = errors.New("later version of " + CompactionName)
 
-// loadCompaction reads the compaction checkpoint of a log with segments at bases.
+// loadCompactionCheckpoint reads the compaction checkpoint of a log with segments at bases.
 // If the file is damaged, it assumes that every sealed segment was rewritten and
 // lost tombstones. Tailing readers then start over, and recovery does not mistake
 // an offset gap for a torn write.
-func (l *Log) loadCompaction(bases []cluster.Offset) error {
-	data, err := disk.ReadFile(l.config.FS, l.compactionName())
+func (l *Log) loadCompactionCheckpoint(bases []cluster.Offset) error {
+	data, err := disk.ReadFile(l.config.FS, l.compactionCheckpointPath())
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	c, err := parseCompaction(data)
-	if err == nil && bytes.Contains(data, []byte(compactionSumKey)) && !bytes.Equal(data, c.encode(l.config.Identity)) {
-		err = fmt.Errorf("%w: wrong checksum", errBadCompaction)
+	c, err := parseCompactionCheckpoint(data)
+	if err == nil && bytes.Contains(data, []byte(compactionChecksumKey)) && !bytes.Equal(data, c.encode(l.config.Identity)) {
+		err = fmt.Errorf("%w: wrong checksum", errBadCompactionCheckpoint)
 	}
 	switch {
 	case errors.Is(err, errNewerCompactionVersion):
-		return &segment.CorruptError{File: l.compactionName(), Cause: err}
+		return &segment.CorruptError{File: l.compactionCheckpointPath(), Cause: err}
 	case err != nil:
-		l.logger().Warn("what compaction has done is not known any more: deletions of everything but the last segment may be gone", "file", l.compactionName(), "error", err)
+		l.logger().Warn("what compaction has done is not known any more: deletions of everything but the last segment may be gone", "file", l.compactionCheckpointPath(), "error", err)
 		below := cluster.Offset(0)
 		if len(bases) > 0 {
 			below = bases[len(bases)-1]
@@ -148,7 +148,7 @@ func (l *Log) updateCompactionCheckpoint(change func(c *compactionCheckpoint)) e
 	if change(&now); now == was {
 		return nil
 	}
-	if err := disk.WriteFileAtomic(l.config.FS, l.compactionName(), now.encode(l.config.Identity)); err != nil {
+	if err := disk.WriteFileAtomic(l.config.FS, l.compactionCheckpointPath(), now.encode(l.config.Identity)); err != nil {
 		return err
 	}
 	l.mu.Lock()

@@ -60,7 +60,7 @@ func TestVerifyingReadsLittle(t *testing.T) {
 	}
 	want := l.Epochs().Entries()
 	require.NoError(t, l.Close(true))
-	require.NoError(t, fs.Remove(l.epochsName()))
+	require.NoError(t, fs.Remove(l.epochCheckpointPath()))
 	cfg.CleanStop = true
 	l = openLog(t, cfg)
 	require.NoError(t, l.CheckTimes())
@@ -74,7 +74,7 @@ func TestMissingCompactionCheckpoint(t *testing.T) {
 	cfg, l, _ := segmented(t, fs)
 	require.NoError(t, rewriteKeeping(l, 0, l.Segments()[2].Next, 3, func(b recordbatch.Batch) bool { return b.BaseOffset() < 10 }))
 	want := readAll(t, l, 0, 1<<20)
-	require.NoError(t, fs.Remove(l.compactionName()))
+	require.NoError(t, fs.Remove(l.compactionCheckpointPath()))
 	cfg.FS, cfg.RecoveryPoint = fs.Kill(), 0
 	requireBatches(t, want, readAll(t, openLog(t, cfg), 0, 1<<20))
 }

@@ -10,7 +10,7 @@ import (
 	"strandline/internal/disk"
 )
 
-func (l *Log) epochsName() string { return path.Join(l.config.Dir, segment.EpochsName) }
+func (l *Log) epochCheckpointPath() string { return path.Join(l.config.Dir, segment.EpochsName) }
 
 // AssignEpoch records in memory that a leader epoch starts at the log end offset. The
 // first Flush after the epoch's first append writes the checkpoint file.
@@ -82,7 +82,7 @@ func (l *Log) syncEpochs(end cluster.Offset) error {
 	text := list.Marshal()
 	var err error
 	if !bytes.Equal(text, file) && (len(file) > 0 || list.Len() > 0) {
-		err = disk.WriteFileAtomic(l.config.FS, l.epochsName(), text)
+		err = disk.WriteFileAtomic(l.config.FS, l.epochCheckpointPath(), text)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -7,8 +7,8 @@ import (
 	"strandline/internal/cluster"
 )
 
-// batchFrom finds the first batch in the segments whose last offset is at least o.
-func batchFrom(segs []*segment.Segment, o cluster.Offset) (segment.Header, bool, error) {
+// firstBatchAtOrAfter finds the first batch in the segments whose last offset is at least o.
+func firstBatchAtOrAfter(segs []*segment.Segment, o cluster.Offset) (segment.Header, bool, error) {
 	for _, s := range segs[(&segmentList{list: segs}).indexOf(o):] {
 		if h, ok, err := s.FindBatch(o); ok || err != nil {
 			return h, ok, err
@@ -31,7 +31,7 @@ func (l *Log) epochsMatch(segs []*segment.Segment) (bool, error) {
 		if o < start || o >= end {
 			continue
 		}
-		h, ok, err := batchFrom(segs, o)
+		h, ok, err := firstBatchAtOrAfter(segs, o)
 		if err != nil && !errors.As(err, new(*segment.CorruptError)) { // readers report a damaged batch
 			return false, err
 		}
@@ -57,7 +57,7 @@ func (l *Log) correctEpochs(segs []*segment.Segment) error {
 	l.mu.epochsDirty, l.epochsLost = true, true
 	h := segment.Header{Next: segs[0].Base(), LeaderEpoch: cluster.NoLeaderEpoch}
 	for {
-		next, ok, err := nextEpoch(segs, h)
+		next, ok, err := firstBatchOfNextEpoch(segs, h)
 		if !ok || err != nil {
 			l.lastEpoch = latestEpochOf(&l.mu.epochs)
 			return err
@@ -67,11 +67,11 @@ func (l *Log) correctEpochs(segs []*segment.Segment) error {
 	}
 }
 
-// nextEpoch finds the first batch with a later epoch than after's, by bisection.
-func nextEpoch(segs []*segment.Segment, after segment.Header) (first segment.Header, found bool, _ error) {
+// firstBatchOfNextEpoch finds the first batch with a later epoch than after's, by bisection.
+func firstBatchOfNextEpoch(segs []*segment.Segment, after segment.Header) (first segment.Header, found bool, _ error) {
 	for lo, hi := after.Next, segs[len(segs)-1].Next(); lo < hi; {
 		mid := lo + (hi-lo)/2
-		switch h, ok, err := batchFrom(segs, mid); {
+		switch h, ok, err := firstBatchAtOrAfter(segs, mid); {
 		case err != nil:
 			return first, false, err
 		case !ok:

@@ -16,8 +16,8 @@ import (
 	"strandline/internal/disk"
 )
 
-// ownHandlesLimit is the size of a log's own handle cache, where none is shared.
-const ownHandlesLimit = 16
+// privateHandleCacheSize is the size of a log's own handle cache, where none is shared.
+const privateHandleCacheSize = 16
 
 // Log is one replica's log.
 type Log struct {
@@ -230,7 +230,7 @@ type SegmentInfo struct {
 	Sealed   bool
 }
 
-func infoOf(s *segment.Segment) SegmentInfo {
+func segmentInfoOf(s *segment.Segment) SegmentInfo {
 	i := s.Info()
 	return SegmentInfo{
 		Base: i.Base, Next: i.Next, Bytes: i.Bytes, MaxTimestamp: i.MaxTimestamp,
@@ -243,7 +243,7 @@ func (l *Log) Segments() []SegmentInfo {
 	segs := l.segments.Load().list
 	out := make([]SegmentInfo, len(segs))
 	for i, s := range segs {
-		out[i] = infoOf(s)
+		out[i] = segmentInfoOf(s)
 	}
 	return out
 }

@@ -31,10 +31,10 @@ func (l *Log) recordMissingRange(end, next cluster.Offset) {
 
 var errBelowRecoveryPoint = errors.New("the log ends below its recovery point")
 
-// checkEnd refuses a log that ends below its recovery point: durable batches are lost,
+// checkEndReachesRecoveryPoint refuses a log that ends below its recovery point: durable batches are lost,
 // and new records would reuse their offsets. The loss is accepted if the batches are
 // below the log start offset or in the remote tier.
-func (l *Log) checkEnd(start, end cluster.Offset) error {
+func (l *Log) checkEndReachesRecoveryPoint(start, end cluster.Offset) error {
 	point := l.config.RecoveryPoint
 	if max(start, end, l.config.RemoteEnd) >= point {
 		return nil

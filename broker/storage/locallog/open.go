@@ -47,7 +47,7 @@ func newLog(cfg Config) *Log {
 	}
 	l := &Log{config: cfg, recent: cfg.Recent, lastEpoch: cluster.NoLeaderEpoch, loadedSnapshot: cluster.NoOffset, unsyncedFrom: cluster.NoOffset}
 	if cfg.Handles == nil {
-		l.ownHandles = disk.NewHandleCache(cfg.FS, ownHandlesLimit)
+		l.ownHandles = disk.NewHandleCache(cfg.FS, privateHandleCacheSize)
 		l.config.Handles = l.ownHandles
 	}
 	if l.recent == nil {
@@ -68,7 +68,7 @@ func (l *Log) open() error {
 	if err != nil {
 		return err
 	}
-	if err := l.loadCompaction(bases); err != nil {
+	if err := l.loadCompactionCheckpoint(bases); err != nil {
 		return err
 	}
 	if err := l.loadEpochs(); err != nil {
@@ -82,7 +82,7 @@ func (l *Log) open() error {
 	if err != nil {
 		return err
 	}
-	if err := l.setBounds(); err != nil {
+	if err := l.initOffsetsFromSegments(); err != nil {
 		return err
 	}
 	if !l.FlushNeeded() {
@@ -91,7 +91,7 @@ func (l *Log) open() error {
 	if l.syncUnconfirmed && l.FlushNeeded() { // recovery has written records again
 		l.writing.Lock()
 		defer l.writing.Unlock()
-		l.ensureWriterSlot()
+		l.ensureOpenFileSlot()
 		return nil
 	}
 	l.active().CloseFile()
@@ -188,10 +188,10 @@ func (l *Log) classifyFiles(names []string) ([]cluster.Offset, error) {
 }
 
 // loadEpochs reads the leader epoch checkpoint. If the file is missing or corrupt, the
-// list starts empty: loadSegments rebuilds it from the batch headers, and setBounds
+// list starts empty: loadSegments rebuilds it from the batch headers, and initOffsetsFromSegments
 // writes the file again.
 func (l *Log) loadEpochs() error {
-	data, err := disk.ReadFile(l.config.FS, l.epochsName())
+	data, err := disk.ReadFile(l.config.FS, l.epochCheckpointPath())
 	if errors.Is(err, os.ErrNotExist) {
 		l.mu.epochsDirty, l.epochsLost = true, true
 		return nil
@@ -210,15 +210,15 @@ func (l *Log) loadEpochs() error {
 	return nil
 }
 
-// setBounds sets the log's offsets from the loaded segments.
-func (l *Log) setBounds() error {
+// initOffsetsFromSegments sets the log's offsets from the loaded segments.
+func (l *Log) initOffsetsFromSegments() error {
 	s := l.segments.Load()
 	first, end := s.first().Base(), s.active().Next()
 	start := max(l.config.LogStart, 0)
 	if l.config.LogStart == cluster.NoOffset || !l.config.RemoteBelow {
 		start = max(start, first)
 	}
-	if err := l.checkEnd(start, end); err != nil {
+	if err := l.checkEndReachesRecoveryPoint(start, end); err != nil {
 		return err
 	}
 	l.end.Store(int64(end))

@@ -10,8 +10,8 @@ import (
 	"strandline/internal/disk"
 )
 
-// regionsMax bounds the segments that one read spans.
-const regionsMax = 32
+// segmentsPerReadMax bounds the segments that one read spans.
+const segmentsPerReadMax = 32
 
 // readAttempts bounds how often a read starts over because segments were
 // replaced under it.
@@ -127,7 +127,7 @@ func (l *Log) checkInRange(o cluster.Offset, s *segmentList) error {
 // readFrom adds batches from consecutive segments to slice until it reaches the limits.
 func (l *Log) readFrom(s *segmentList, lim segment.Limits, slice *Slice) error {
 	since := l.recent.windowStart()
-	for i := s.indexOf(slice.NextOffset); i < len(s.list) && len(slice.Regions) < regionsMax; i++ {
+	for i := s.indexOf(slice.NextOffset); i < len(s.list) && len(slice.Regions) < segmentsPerReadMax; i++ {
 		seg := s.list[i]
 		if seg.Base() >= lim.Bound {
 			return nil

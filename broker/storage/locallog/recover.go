@@ -24,7 +24,7 @@ func (l *Log) loadSegments(bases []cluster.Offset) (err error) {
 			}
 		}
 	}()
-	l.trimEpochsToScan(bases)
+	l.truncateEpochsBeforeRecovery(bases)
 	recovered := false
 	for i := 0; i < len(bases); i++ {
 		s, err := l.openSegment(bases, i)
@@ -39,7 +39,7 @@ func (l *Log) loadSegments(bases []cluster.Offset) (err error) {
 		if !errors.Is(err, segment.ErrNeedsRecovery) {
 			return err
 		}
-		if !errors.Is(err, errUnclean) {
+		if !errors.Is(err, errUncleanShutdown) {
 			l.logger().Warn("segment is recovered", "base", bases[i], "error", err)
 		}
 		s, last, err := l.recoverSegment(bases, i, segs)
@@ -69,19 +69,19 @@ func (l *Log) loadSegments(bases []cluster.Offset) (err error) {
 	return nil
 }
 
-// errUnclean is the cause given for recovering a segment only because the stop was unclean.
-var errUnclean = fmt.Errorf("%w: unclean stop", segment.ErrNeedsRecovery)
+// errUncleanShutdown is the cause given for recovering a segment only because the stop was unclean.
+var errUncleanShutdown = fmt.Errorf("%w: unclean stop", segment.ErrNeedsRecovery)
 
-// trimEpochsToScan drops the leader epochs from where the recovery scan starts. The
+// truncateEpochsBeforeRecovery drops the leader epochs from where the recovery scan starts. The
 // scan adds them again.
-func (l *Log) trimEpochsToScan(bases []cluster.Offset) {
+func (l *Log) truncateEpochsBeforeRecovery(bases []cluster.Offset) {
 	if l.config.CleanStop {
 		return
 	}
 	from := bases[0]
 	if l.mu.epochs.Len() > 0 {
 		for i := range bases {
-			if l.mustScan(bases, i) {
+			if l.needsRecoveryScan(bases, i) {
 				from = bases[i]
 				break
 			}
@@ -91,9 +91,9 @@ func (l *Log) trimEpochsToScan(bases []cluster.Offset) {
 	l.lastEpoch = latestEpochOf(&l.mu.epochs)
 }
 
-// mustScan reports whether an unclean shutdown may have left the segment at bases[i] partly written. That is so if it
+// needsRecoveryScan reports whether an unclean shutdown may have left the segment at bases[i] partly written. That is so if it
 // extends past the recovery point, or if it ends there and nothing proves that its indexes were synced (L7).
-func (l *Log) mustScan(bases []cluster.Offset, i int) bool {
+func (l *Log) needsRecoveryScan(bases []cluster.Offset, i int) bool {
 	if l.config.CleanStop {
 		return false
 	}
@@ -105,8 +105,8 @@ func (l *Log) mustScan(bases []cluster.Offset, i int) bool {
 
 func (l *Log) openSegment(bases []cluster.Offset, i int) (*segment.Segment, error) {
 	interval := l.settings.Load().IndexIntervalBytes
-	if l.mustScan(bases, i) {
-		return nil, errUnclean
+	if l.needsRecoveryScan(bases, i) {
+		return nil, errUncleanShutdown
 	}
 	if i+1 == len(bases) {
 		return l.verifyOpenedSegment(segment.OpenActive(l.location, bases[i], interval))

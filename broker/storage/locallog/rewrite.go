@@ -48,8 +48,8 @@ type Rewrite struct {
 	purges      bool // the rewrite removes a tombstone or marker
 }
 
-// replacedSuffix marks the file that lists the range that a rewrite replaces.
-const replacedSuffix = ".replaced"
+// rewriteManifestSuffix marks the file that lists the range that a rewrite replaces.
+const rewriteManifestSuffix = ".replaced"
 
 // BeginRewrite starts a rewrite of the sealed, flushed segments that cover exactly [first, next). It returns
 // ErrSourceChanged if the log has no such segments.
@@ -193,7 +193,7 @@ func (rw *Rewrite) Prepare(removedBelow cluster.Offset) error {
 			return l.rewriteError("rewrite: write producer snapshot", err)
 		}
 	}
-	if err := rw.writeReplacedFile(); err != nil {
+	if err := rw.writeManifest(); err != nil {
 		return l.rewriteError("rewrite: write what is replaced", err)
 	}
 	err := l.updateCompactionCheckpoint(func(c *compactionCheckpoint) {
@@ -232,34 +232,34 @@ func (rw *Rewrite) sourcesUnchanged() bool {
 	return i >= 0 && len(segs) >= i+len(rw.old) && slices.Equal(segs[i:i+len(rw.old)], rw.old)
 }
 
-// replacedFrom is the first offset of the segments that the rewrite replaces.
-func (rw *Rewrite) replacedFrom() cluster.Offset {
+// firstReplacedOffset is the first offset of the segments that the rewrite replaces.
+func (rw *Rewrite) firstReplacedOffset() cluster.Offset {
 	if len(rw.old) == 0 {
 		return rw.first
 	}
 	return rw.old[0].Base()
 }
 
-func (rw *Rewrite) replacedName() string {
-	return path.Join(rw.log.config.Dir, replacedName(rw.first))
+func (rw *Rewrite) manifestPath() string {
+	return path.Join(rw.log.config.Dir, rewriteManifestName(rw.first))
 }
 
-func replacedName(base cluster.Offset) string {
-	return strings.TrimSuffix(segment.Name(base, segment.LogSuffix), segment.LogSuffix) + replacedSuffix
+func rewriteManifestName(base cluster.Offset) string {
+	return strings.TrimSuffix(segment.Name(base, segment.LogSuffix), segment.LogSuffix) + rewriteManifestSuffix
 }
 
-func (rw *Rewrite) writeReplacedFile() error {
-	text := fmt.Appendf(nil, "%d %d", rw.replacedFrom(), rw.next)
+func (rw *Rewrite) writeManifest() error {
+	text := fmt.Appendf(nil, "%d %d", rw.firstReplacedOffset(), rw.next)
 	for _, s := range rw.outs {
 		text = fmt.Appendf(text, " %d", s.Base())
 	}
-	return disk.WriteFileAtomic(rw.log.config.FS, rw.replacedName()+segment.CleanedSuffix, append(text, '\n'))
+	return disk.WriteFileAtomic(rw.log.config.FS, rw.manifestPath()+segment.CleanedSuffix, append(text, '\n'))
 }
 
 // swap renames the .cleaned files to .swap. The last rename commits the rewrite.
 func (rw *Rewrite) swap() error {
 	l := rw.log
-	fs, name := l.config.FS, rw.replacedName()
+	fs, name := l.config.FS, rw.manifestPath()
 	if err := fs.Rename(name+segment.CleanedSuffix, name+segment.SwapSuffix); err != nil {
 		return err
 	}
@@ -312,7 +312,7 @@ func (rw *Rewrite) Publish() error {
 		}
 	}
 	segs := l.segments.Load().list
-	i := slices.IndexFunc(segs, func(s *segment.Segment) bool { return s.Base() >= rw.replacedFrom() })
+	i := slices.IndexFunc(segs, func(s *segment.Segment) bool { return s.Base() >= rw.firstReplacedOffset() })
 	l.publishSegments(slices.Concat(segs[:i], rw.newSegments(), segs[i+len(rw.old):]))
 	if rw.purges {
 		l.purges.Add(1)
@@ -348,10 +348,12 @@ func (rw *Rewrite) Finish() error {
 	l := rw.log
 	err := l.config.FS.SyncDir(l.config.Dir)
 	if err == nil {
-		err = l.config.FS.Remove(rw.replacedName() + segment.SwapSuffix)
+		err = l.config.FS.Remove(rw.manifestPath() + segment.SwapSuffix)
 	}
 	if err == nil {
-		err = l.dropSnapshots(func(at cluster.Offset) bool { return at >= rw.replacedFrom() && at < rw.next && !l.isSegmentBase(at) })
+		err = l.dropSnapshots(func(at cluster.Offset) bool {
+			return at >= rw.firstReplacedOffset() && at < rw.next && !l.isSegmentBase(at)
+		})
 	}
 	if err != nil {
 		return l.fail("rewrite: finish", err)
@@ -368,7 +370,7 @@ func (rw *Rewrite) Abort() error {
 	for _, s := range rw.outs {
 		errs = append(errs, s.RemoveCleaned())
 	}
-	err := rw.log.config.FS.Remove(rw.replacedName() + segment.CleanedSuffix)
+	err := rw.log.config.FS.Remove(rw.manifestPath() + segment.CleanedSuffix)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		errs = append(errs, err)
 	}
@@ -391,7 +393,7 @@ func (rw *Rewrite) Segments() []SegmentInfo {
 func (l *Log) recoverRewrites(names []string) ([]string, error) {
 	changed := false
 	for _, name := range names {
-		digits, ok := strings.CutSuffix(name, replacedSuffix+segment.SwapSuffix)
+		digits, ok := strings.CutSuffix(name, rewriteManifestSuffix+segment.SwapSuffix)
 		if !ok {
 			continue
 		}

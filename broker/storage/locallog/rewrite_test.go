@@ -252,7 +252,7 @@ func allOrNothing(t *testing.T, outs int) {
 			names, err := found.List(testDir)
 			require.NoError(t, err)
 			for _, name := range names {
-				require.False(t, isLeftover(name) || strings.Contains(name, replacedSuffix), "%s is left after call %d", name, i)
+				require.False(t, isLeftover(name) || strings.Contains(name, rewriteManifestSuffix), "%s is left after call %d", name, i)
 			}
 			require.NoError(t, again.producersMatch())
 			fill(t, again, again.EndOffset()+20)
@@ -503,7 +503,7 @@ func TestDamagedWordAboutARewrite(t *testing.T) {
 		require.NoError(t, l.Close(true))
 		before, err := fs.List(cfg.Dir)
 		require.NoError(t, err)
-		name := replacedName(0) + segment.SwapSuffix
+		name := rewriteManifestName(0) + segment.SwapSuffix
 		require.NoError(t, disk.WriteFileAtomic(fs, cfg.Dir+"/"+name, []byte(text)))
 		cfg.CleanStop = true
 		_, err = Open(cfg)
@@ -519,15 +519,15 @@ func TestDamagedWordAboutARewrite(t *testing.T) {
 
 func TestCompactionCheckpoint(t *testing.T) {
 	c := compactionCheckpoint{known: true, removedBelow: 5, durableBelow: 9}
-	got, err := parseCompaction(c.encode(""))
+	got, err := parseCompactionCheckpoint(c.encode(""))
 	require.NoError(t, err)
 	require.Equal(t, c, got)
 	for _, bad := range []string{"", "version: 0\n", "version: 0\nremoved_below: -1\nrewritten_below: 2\n", "rubbish"} {
-		_, err := parseCompaction([]byte(bad))
-		require.ErrorIs(t, err, errBadCompaction, "%q", bad)
+		_, err := parseCompactionCheckpoint([]byte(bad))
+		require.ErrorIs(t, err, errBadCompactionCheckpoint, "%q", bad)
 	}
 	later := []byte("version: 1\nremoved_below: 1\nrewritten_below: 2\n")
-	_, err = parseCompaction(later)
+	_, err = parseCompactionCheckpoint(later)
 	require.ErrorIs(t, err, errNewerCompactionVersion)
 	fs := disktest.NewCrash(1)
 	cfg := config(fs)

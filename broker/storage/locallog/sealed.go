@@ -74,12 +74,12 @@ func (l *Log) openSealedView(s *segmentList, i int) (_ *SealedView, err error) {
 	if err := seg.CheckTimes(); err != nil {
 		return nil, err
 	}
-	v := &SealedView{SegmentInfo: infoOf(seg), OffsetOfMaxTimestamp: seg.Info().OffsetOfMaxTimestamp, log: l, segs: s.list[:i+1]}
+	v := &SealedView{SegmentInfo: segmentInfoOf(seg), OffsetOfMaxTimestamp: seg.Info().OffsetOfMaxTimestamp, log: l, segs: s.list[:i+1]}
 	if err = v.loadIndexes(seg); seg.IndexDamaged(err) {
 		if err = seg.Reindex(err); err == nil {
 			err = v.loadIndexes(seg)
 		}
-		v.SegmentInfo, v.OffsetOfMaxTimestamp = infoOf(seg), seg.Info().OffsetOfMaxTimestamp
+		v.SegmentInfo, v.OffsetOfMaxTimestamp = segmentInfoOf(seg), seg.Info().OffsetOfMaxTimestamp
 	}
 	if err != nil {
 		return nil, err

@@ -14,9 +14,9 @@ import (
 	"strandline/internal/disk"
 )
 
-// snapshotStamp is appended to each producer snapshot, after the bytes that Kafka reads. It identifies the snapshot's
+// snapshotTrailer is appended to each producer snapshot, after the bytes that Kafka reads. It identifies the snapshot's
 // partition and offset, and summarises the segment that ends there. It has its own checksum, so it can be read on its own.
-type snapshotStamp struct {
+type snapshotTrailer struct {
 	Magic   uint32
 	Owner   uint32 // checksum of Config.Identity
 	Offset  cluster.Offset
@@ -24,28 +24,28 @@ type snapshotStamp struct {
 }
 
 const (
-	stampMagic = 0x534c5354 // "SLST"
-	stampBytes = 56         // with the checksum
+	snapshotTrailerMagic = 0x534c5354 // "SLST"
+	snapshotTrailerBytes = 56         // with the checksum
 )
 
 func identityChecksum(identity string) uint32 { return crc32.ChecksumIEEE([]byte(identity)) }
 
-func (s snapshotStamp) encode() []byte {
+func (s snapshotTrailer) encode() []byte {
 	data, _ := binary.Append(nil, binary.BigEndian, s) // a fixed size cannot fail
 	return binary.BigEndian.AppendUint32(data, crc32.ChecksumIEEE(data))
 }
 
-// parseStamp decodes the trailer at the end of a producer snapshot, if there is one.
-func parseStamp(data []byte) (s snapshotStamp, ok bool) {
-	if len(data) < stampBytes {
+// parseSnapshotTrailer decodes the trailer at the end of a producer snapshot, if there is one.
+func parseSnapshotTrailer(data []byte) (s snapshotTrailer, ok bool) {
+	if len(data) < snapshotTrailerBytes {
 		return s, false
 	}
-	data = data[len(data)-stampBytes:]
+	data = data[len(data)-snapshotTrailerBytes:]
 	n, err := binary.Decode(data, binary.BigEndian, &s)
-	return s, err == nil && s.Magic == stampMagic && binary.BigEndian.Uint32(data[n:]) == crc32.ChecksumIEEE(data[:n])
+	return s, err == nil && s.Magic == snapshotTrailerMagic && binary.BigEndian.Uint32(data[n:]) == crc32.ChecksumIEEE(data[:n])
 }
 
-func readStamp(fs disk.FS, name string) (s snapshotStamp, ok bool, err error) {
+func readSnapshotTrailer(fs disk.FS, name string) (s snapshotTrailer, ok bool, err error) {
 	f, err := fs.OpenReadOnly(name)
 	if errors.Is(err, os.ErrNotExist) {
 		return s, false, nil
@@ -55,25 +55,25 @@ func readStamp(fs disk.FS, name string) (s snapshotStamp, ok bool, err error) {
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
 	size, err := f.Size()
-	if err != nil || size < stampBytes {
+	if err != nil || size < snapshotTrailerBytes {
 		return s, false, err
 	}
-	var data [stampBytes]byte
-	if n, err := f.ReadAt(data[:], size-stampBytes); n < stampBytes {
+	var data [snapshotTrailerBytes]byte
+	if n, err := f.ReadAt(data[:], size-snapshotTrailerBytes); n < snapshotTrailerBytes {
 		return s, false, err
 	}
-	s, ok = parseStamp(data[:])
+	s, ok = parseSnapshotTrailer(data[:])
 	return s, ok, nil
 }
 
-func (l *Log) stampMatches(s snapshotStamp, o cluster.Offset) bool {
+func (l *Log) snapshotTrailerMatches(s snapshotTrailer, o cluster.Offset) bool {
 	return s.Owner == identityChecksum(l.config.Identity) && s.Offset == o
 }
 
-// snapshotWithStamp returns the producer snapshot for offset o with its trailer appended. ending is the segment that ends at
+// producerSnapshotWithTrailer returns the producer snapshot for offset o with its trailer appended. ending is the segment that ends at
 // o, or nil.
-func (l *Log) snapshotWithStamp(snapshot []byte, o cluster.Offset, ending *segment.Segment) []byte {
-	s := snapshotStamp{Magic: stampMagic, Owner: identityChecksum(l.config.Identity), Offset: o}
+func (l *Log) producerSnapshotWithTrailer(snapshot []byte, o cluster.Offset, ending *segment.Segment) []byte {
+	s := snapshotTrailer{Magic: snapshotTrailerMagic, Owner: identityChecksum(l.config.Identity), Offset: o}
 	if ending != nil {
 		s.Segment = ending.Summary()
 	}
@@ -83,8 +83,8 @@ func (l *Log) snapshotWithStamp(snapshot []byte, o cluster.Offset, ending *segme
 // checkSnapshot rejects a producer snapshot whose trailer names another partition or offset. A snapshot without a trailer is
 // rejected only if it refers to a batch at or past o.
 func (l *Log) checkSnapshot(data []byte, o cluster.Offset) error {
-	if s, ok := parseStamp(data); ok {
-		if !l.stampMatches(s, o) {
+	if s, ok := parseSnapshotTrailer(data); ok {
+		if !l.snapshotTrailerMatches(s, o) {
 			return fmt.Errorf("%w: it belongs to another partition or offset", producerstate.ErrCorruptSnapshot)
 		}
 		return nil
@@ -107,9 +107,9 @@ func (l *Log) verifyOpenedSegment(seg *segment.Segment, err error) (*segment.Seg
 	if err != nil {
 		return nil, err
 	}
-	s, ok, err := readStamp(l.config.FS, l.snapshotName(seg.Next()))
-	if !ok || !l.stampMatches(s, seg.Next()) {
-		s = snapshotStamp{}
+	s, ok, err := readSnapshotTrailer(l.config.FS, l.snapshotName(seg.Next()))
+	if !ok || !l.snapshotTrailerMatches(s, seg.Next()) {
+		s = snapshotTrailer{}
 	}
 	if err == nil {
 		err = seg.Verify(s.Segment)
@@ -139,7 +139,7 @@ func OwnedBy(fs disk.FS, dir, identity string) (Ownership, error) {
 		if _, suffix, _ := segment.ParseName(name); suffix != segment.SnapshotSuffix {
 			continue
 		}
-		switch s, ok, err := readStamp(fs, path.Join(dir, name)); {
+		switch s, ok, err := readSnapshotTrailer(fs, path.Join(dir, name)); {
 		case err != nil:
 			return found, err
 		case ok && s.Owner == identityChecksum(identity):

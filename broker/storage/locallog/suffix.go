@@ -8,8 +8,8 @@ import (
 	"strandline/internal/cluster"
 )
 
-// suffixStepBytes is how much CopySuffix writes at a time.
-const suffixStepBytes = 1 << 20
+// suffixCopyChunkBytes is how much CopySuffix writes at a time.
+const suffixCopyChunkBytes = 1 << 20
 
 // CopySuffix copies the first segment from an offset on, which must not lie inside a batch.
 // Installing the result removes the records before that offset from the disk. It fails with
@@ -56,7 +56,7 @@ func (p *PrefixRewrite) copyFrom(s *segment.Segment) (err error) {
 		if err != nil {
 			return err
 		}
-		if batches = append(batches, b.Batch...); len(batches) >= suffixStepBytes {
+		if batches = append(batches, b.Batch...); len(batches) >= suffixCopyChunkBytes {
 			if err := p.Append(batches); err != nil {
 				return err
 			}

@@ -196,7 +196,7 @@ func (l *Log) reset(start cluster.Offset, epochs *leaderepoch.List, producers *p
 		return err
 	}
 	text := epochs.Marshal()
-	if err := disk.WriteFileAtomic(l.config.FS, l.epochsName(), text); err != nil {
+	if err := disk.WriteFileAtomic(l.config.FS, l.epochCheckpointPath(), text); err != nil {
 		return err
 	}
 	active, err := segment.Create(l.location, start, l.now())

@@ -10,12 +10,12 @@ import (
 )
 
 const (
-	// closersMax bounds the logs that are synced at once to make room. A file system
+	// concurrentFileClosesMax bounds the logs that are synced at once to make room. A file system
 	// batches concurrent syncs.
-	closersMax = 32
-	// idleClosersMax bounds the idle logs that are synced and closed concurrently. No
+	concurrentFileClosesMax = 32
+	// concurrentIdleFileClosesMax bounds the idle logs that are synced and closed concurrently. No
 	// append waits for them, and more would delay the busy logs.
-	idleClosersMax = 4
+	concurrentIdleFileClosesMax = 4
 )
 
 // Writers bounds the logs that have their active segment open for writing. It syncs and closes
@@ -130,10 +130,10 @@ func (w *Writers) closersWantedLocked() int {
 		return 0
 	}
 	if limit, queued := w.limit(), w.queuedLocked(); queued > 0 && queued >= limit-limit/16 {
-		return closersMax
+		return concurrentFileClosesMax
 	}
 	if w.idle.Len()+w.unflushed.Len() > 0 {
-		return idleClosersMax
+		return concurrentIdleFileClosesMax
 	}
 	return 0
 }
@@ -153,7 +153,7 @@ func (w *Writers) runCloser() {
 		from := &w.unflushed
 		if w.idle.Len() > 0 {
 			from = &w.idle
-		} else if w.closersWantedLocked() == closersMax {
+		} else if w.closersWantedLocked() == concurrentFileClosesMax {
 			from = &w.busy
 		}
 		first := from.Front()
@@ -180,7 +180,7 @@ func (w *Writers) runCloser() {
 func (w *Writers) closeLocked(l *Log) bool {
 	w.closing++
 	w.mu.Unlock()
-	closed := l.closeActive()
+	closed := l.syncAndCloseActiveFile()
 	w.mu.Lock()
 	w.closing--
 	switch {
@@ -197,9 +197,9 @@ func (w *Writers) closeLocked(l *Log) bool {
 	return true
 }
 
-// ensureWriterSlot acquires an open-file slot from Writers, if the log has none. The caller
+// ensureOpenFileSlot acquires an open-file slot from Writers, if the log has none. The caller
 // holds l.writing.
-func (l *Log) ensureWriterSlot() {
+func (l *Log) ensureOpenFileSlot() {
 	if !l.written.Load() {
 		l.written.Store(true)
 	}
@@ -209,9 +209,9 @@ func (l *Log) ensureWriterSlot() {
 	}
 }
 
-// closeActive syncs the log and closes the active segment's file. It returns false if the
+// syncAndCloseActiveFile syncs the log and closes the active segment's file. It returns false if the
 // sync was refused and can be repeated. A sync that fails takes the log offline, as any does.
-func (l *Log) closeActive() bool {
+func (l *Log) syncAndCloseActiveFile() bool {
 	// Appends go on during the first sync. The second has work only if there were any.
 	err := l.syncFiles()
 	l.writing.Lock()

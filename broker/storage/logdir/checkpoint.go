@@ -219,8 +219,8 @@ func (f *Checkpoint) Write(change uint64) error {
 	return nil
 }
 
-// writeDropped writes the file if an entry was removed or lowered since the last write.
-func (f *Checkpoint) writeDropped() error {
+// writeIfRemovedOrLowered writes the file if an entry was removed or lowered since the last write.
+func (f *Checkpoint) writeIfRemovedOrLowered() error {
 	f.mu.Lock()
 	change := f.dropped
 	f.mu.Unlock()

@@ -35,7 +35,7 @@ func (c checkpointCopy) encode(salt string) []byte {
 	return fmt.Appendf(nil, "%s %08x\n%s", checksumKey, crc32.Checksum([]byte(salt+body), castagnoli), body)
 }
 
-func parseCopy(data []byte, salt string) (c checkpointCopy, ok bool) {
+func parseCheckpointCopy(data []byte, salt string) (c checkpointCopy, ok bool) {
 	parts := bytes.SplitN(data, []byte("\n"), 3)
 	if len(parts) < 3 {
 		return c, false
@@ -53,9 +53,9 @@ func (c *checkpointCopy) confirms(f Folder, offset cluster.Offset) bool {
 	return c != nil && f.Meta.Index <= c.index && c.offsets[f.Key] == offset
 }
 
-// loadCopy reads a checkpoint's checksummed copy, and returns nil if it is missing or damaged. It also makes later writes of
+// loadCheckpointCopy reads a checkpoint's checksummed copy, and returns nil if it is missing or damaged. It also makes later writes of
 // the checkpoint write the copy first.
-func (l Loader) loadCopy(d *Dir, f *Checkpoint) (*checkpointCopy, error) {
+func (l Loader) loadCheckpointCopy(d *Dir, f *Checkpoint) (*checkpointCopy, error) {
 	name := path.Base(f.name) + CopySuffix
 	salt := d.ID.String() + name
 	f.encodeCopy = func(offsets map[Key]cluster.Offset) []byte {
@@ -68,7 +68,7 @@ func (l Loader) loadCopy(d *Dir, f *Checkpoint) (*checkpointCopy, error) {
 	if err != nil {
 		return nil, &Error{Dir: d.Path, Reason: name + " cannot be read", Cause: err}
 	}
-	c, ok := parseCopy(data, salt)
+	c, ok := parseCheckpointCopy(data, salt)
 	if !ok {
 		l.Logger.Warn("the copy of a checkpoint is damaged and is written again", "dir", d.Path, "file", name)
 		return nil, nil
@@ -80,11 +80,11 @@ func (l Loader) loadCopy(d *Dir, f *Checkpoint) (*checkpointCopy, error) {
 // returns the copy of the log start checkpoint, or nil, and whether that copy is up to date and so confirms the log start
 // offsets.
 func (l Loader) verifyCheckpoints(d *Dir) (starts *checkpointCopy, certain bool, err error) {
-	starts, err = l.loadCopy(d, &d.Starts)
+	starts, err = l.loadCheckpointCopy(d, &d.Starts)
 	if err != nil {
 		return nil, false, err
 	}
-	points, err := l.loadCopy(d, &d.Recovery)
+	points, err := l.loadCheckpointCopy(d, &d.Recovery)
 	if err != nil {
 		return nil, false, err
 	}

@@ -124,7 +124,7 @@ func (d *Dirs) open(name string) (*Dir, error) {
 	one := &Dir{Path: name, Epoch: cluster.NoBrokerEpoch}
 	// Check before locking, so that no lock file is created in a foreign or unmounted
 	// directory. The check is repeated under the lock.
-	if err := d.checkMeta(one, id, known); err != nil {
+	if err := d.checkMetaProperties(one, id, known); err != nil {
 		return nil, err
 	}
 	lock, err := d.lock(name)
@@ -132,7 +132,7 @@ func (d *Dirs) open(name string) (*Dir, error) {
 		return nil, err
 	}
 	one.lock = lock
-	if err := d.checkMeta(one, id, known); err != nil {
+	if err := d.checkMetaProperties(one, id, known); err != nil {
 		return nil, errors.Join(err, lock.Close())
 	}
 	return one, nil
@@ -157,28 +157,28 @@ func (d *Dirs) missingDirError(name string) error {
 	}
 }
 
-// checkMeta reads and validates the directory's meta.properties.
-func (d *Dirs) checkMeta(one *Dir, id string, known bool) error {
+// checkMetaProperties reads and validates the directory's meta.properties.
+func (d *Dirs) checkMetaProperties(one *Dir, id string, known bool) error {
 	data, err := disk.ReadFile(d.cfg.FS, path.Join(one.Path, MetaName))
 	switch {
 	case errors.Is(err, os.ErrNotExist) && known:
 		if name := d.anyReplicaFolder(one.Path); name != "" {
 			return &Error{
 				Dir: one.Path, Reason: fmt.Sprintf("its %s is missing, though it holds replicas (%s)", MetaName, name),
-				Remedy: d.lostMetaRemedy(id),
+				Remedy: d.lostMetaPropertiesAdvice(id),
 			}
 		}
 		return d.missingDirError(one.Path)
 	case errors.Is(err, os.ErrNotExist):
 		one.Fresh = true
-		return d.checkFresh(one)
+		return d.checkNewDirEmpty(one)
 	case err != nil:
 		return &Error{Dir: one.Path, Reason: MetaName + " cannot be read", Cause: err}
 	}
 	one.Fresh = false
 	m, err := metaprops.Parse(data)
 	if err != nil {
-		return &Error{Dir: one.Path, Reason: MetaName + " cannot be understood", Cause: fmt.Errorf("%s: %w", MetaName, err), Remedy: d.lostMetaRemedy(id)}
+		return &Error{Dir: one.Path, Reason: MetaName + " cannot be understood", Cause: fmt.Errorf("%s: %w", MetaName, err), Remedy: d.lostMetaPropertiesAdvice(id)}
 	}
 	refuse := func(format string, args ...any) error {
 		return &Error{Dir: one.Path, Reason: fmt.Sprintf(format, args...)}
@@ -187,7 +187,7 @@ func (d *Dirs) checkMeta(one *Dir, id string, known bool) error {
 	case m.Format == 0 && m.NodeID == cluster.NoBroker && m.ClusterID == "":
 		return &Error{
 			Dir: one.Path, Reason: MetaName + " is empty or damaged: it names no node and no cluster",
-			Remedy: d.lostMetaRemedy(id),
+			Remedy: d.lostMetaPropertiesAdvice(id),
 		}
 	case m.Format == 0:
 		return &Error{Dir: one.Path, Reason: "it is a data directory of Apache Kafka", Remedy: "choose an empty directory for log.dirs"}
@@ -205,7 +205,7 @@ func (d *Dirs) checkMeta(one *Dir, id string, known bool) error {
 	}
 	d.clusterID, one.ID = m.ClusterID, m.DirectoryID
 	d.format, one.format = max(d.format, m.Format), m.Format
-	if one.Epoch, one.Clean, err = readCleanStop(d.cfg.FS, one.Path); err != nil {
+	if one.Epoch, one.Clean, err = readCleanShutdownFile(d.cfg.FS, one.Path); err != nil {
 		return &Error{Dir: one.Path, Reason: CleanShutdownName + " cannot be read", Cause: err}
 	}
 	return nil
@@ -224,9 +224,9 @@ func (d *Dirs) anyReplicaFolder(dir string) string {
 	return names[i]
 }
 
-// lostMetaRemedy tells the operator how to restore a lost meta.properties. id is the
+// lostMetaPropertiesAdvice tells the operator how to restore a lost meta.properties. id is the
 // directory's recorded id, or "" if it has none.
-func (d *Dirs) lostMetaRemedy(id string) string {
+func (d *Dirs) lostMetaPropertiesAdvice(id string) string {
 	if id == "" {
 		return "restore " + MetaName + " from a copy, or choose another directory for log.dirs"
 	}
@@ -238,8 +238,8 @@ func (d *Dirs) lostMetaRemedy(id string) string {
 		MetaName, metaprops.Version, d.cfg.NodeID, clusterID, id, metaprops.FormatKey, d.format)
 }
 
-// checkFresh refuses a new log directory that is not empty.
-func (d *Dirs) checkFresh(one *Dir) error {
+// checkNewDirEmpty refuses a new log directory that is not empty.
+func (d *Dirs) checkNewDirEmpty(one *Dir) error {
 	names, err := d.cfg.FS.List(one.Path)
 	if err != nil {
 		return &Error{Dir: one.Path, Reason: "it cannot be listed", Cause: err}

@@ -290,11 +290,11 @@ func TestPartitionMetadata(t *testing.T) {
 func TestTornPartitionMetadata(t *testing.T) {
 	whole := PartitionMeta{Topic: cluster.NewTopicID(), Index: 42, Moves: 1}.Encode()
 	for n := range whole {
-		require.True(t, isTornMeta(whole[:n]), "%q", whole[:n])
-		require.True(t, isTornMeta(append(bytes.Clone(whole[:n]), make([]byte, len(whole)-n)...)), "%q", whole[:n])
+		require.True(t, isPartlyWrittenMetadata(whole[:n]), "%q", whole[:n])
+		require.True(t, isPartlyWrittenMetadata(append(bytes.Clone(whole[:n]), make([]byte, len(whole)-n)...)), "%q", whole[:n])
 	}
 	for _, damaged := range []string{string(whole), "garbage", "#"} {
-		require.False(t, isTornMeta([]byte(damaged)), "%q", damaged)
+		require.False(t, isPartlyWrittenMetadata([]byte(damaged)), "%q", damaged)
 	}
 }
 

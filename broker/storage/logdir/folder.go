@@ -92,9 +92,9 @@ func verifyChecksum(data []byte) error {
 // ErrTornMeta: partition.metadata is incomplete, as after a power loss before its first sync.
 var ErrTornMeta = errors.New("not written to its end")
 
-// isTornMeta reports whether data is a prefix of a partition.metadata, possibly
+// isPartlyWrittenMetadata reports whether data is a prefix of a partition.metadata, possibly
 // followed by zeroes, rather than a complete but damaged file.
-func isTornMeta(data []byte) bool {
+func isPartlyWrittenMetadata(data []byte) bool {
 	text := string(bytes.TrimRight(data, "\x00"))
 	const begins = "version: 0\ntopic_id: "
 	if n := min(len(text), len(begins)); text[:n] != begins[:n] {
@@ -177,7 +177,7 @@ func ReadFolder(fs disk.FS, d *Dir, k Key) (f Folder, empty bool, err error) {
 		if f.Meta, bad = parsePartitionMeta(data); bad == nil {
 			return f, false, nil
 		}
-		if isTornMeta(data) {
+		if isPartlyWrittenMetadata(data) {
 			bad = fmt.Errorf("%w: %w", bad, ErrTornMeta)
 		}
 	}
@@ -279,12 +279,12 @@ func SetAside(fs disk.FS, f Folder, suffix string) (string, error) {
 	return aside, fs.SyncDir(f.in.Path)
 }
 
-var futureName = regexp.MustCompile(`-(\d+)\.[0-9a-f]{32}` + FutureSuffix + `$`)
+var futureFolderPattern = regexp.MustCompile(`-(\d+)\.[0-9a-f]{32}` + FutureSuffix + `$`)
 
 // ReadFutureFolder reports whether a path names the copy of a moving replica. The partition
 // is zero where the copy does not say which it holds.
 func ReadFutureFolder(fs disk.FS, name string) (tp cluster.TopicPartition, ok bool) {
-	found := futureName.FindStringSubmatch(name)
+	found := futureFolderPattern.FindStringSubmatch(name)
 	if found == nil {
 		return tp, false
 	}

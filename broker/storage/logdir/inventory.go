@@ -67,7 +67,7 @@ func (d *Dirs) logStarts(one *Dir) map[Key]cluster.Offset {
 	data, _ := disk.ReadFile(d.cfg.FS, path.Join(one.Path, LogStartName))
 	starts, err := parseOffsets(data)
 	data, _ = disk.ReadFile(d.cfg.FS, path.Join(one.Path, LogStartName+CopySuffix))
-	if c, ok := parseCopy(data, one.ID.String()+LogStartName+CopySuffix); ok {
+	if c, ok := parseCheckpointCopy(data, one.ID.String()+LogStartName+CopySuffix); ok {
 		if err != nil {
 			return c.offsets
 		}

@@ -70,7 +70,7 @@ func (d *Dir) HadRecords(k Key) (below cluster.Offset, ok bool) {
 // have prevented that earlier. Call it before creating a replica of the same name.
 func (d *Dir) WriteDropped() error {
 	for _, file := range d.Checkpoints() {
-		if err := file.writeDropped(); err != nil {
+		if err := file.writeIfRemovedOrLowered(); err != nil {
 			return err
 		}
 	}

@@ -24,15 +24,15 @@ const (
 	knownDirsName     = "log-dirs.json"
 )
 
-// cleanStop is the content of the clean-shutdown file, as Apache Kafka writes it.
-type cleanStop struct {
+// cleanShutdownFile is the content of the clean-shutdown file, as Apache Kafka writes it.
+type cleanShutdownFile struct {
 	Version     int                 `json:"version"`
 	BrokerEpoch cluster.BrokerEpoch `json:"brokerEpoch"`
 }
 
-// readCleanStop returns the broker epoch of the stop that the directory's
+// readCleanShutdownFile returns the broker epoch of the stop that the directory's
 // clean-shutdown file attests, and false if there is none that can be read.
-func readCleanStop(fs disk.FS, dir string) (cluster.BrokerEpoch, bool, error) {
+func readCleanShutdownFile(fs disk.FS, dir string) (cluster.BrokerEpoch, bool, error) {
 	data, err := disk.ReadFile(fs, path.Join(dir, CleanShutdownName))
 	if errors.Is(err, os.ErrNotExist) {
 		return cluster.NoBrokerEpoch, false, nil
@@ -40,7 +40,7 @@ func readCleanStop(fs disk.FS, dir string) (cluster.BrokerEpoch, bool, error) {
 	if err != nil {
 		return cluster.NoBrokerEpoch, false, err
 	}
-	stop := cleanStop{BrokerEpoch: cluster.NoBrokerEpoch}
+	stop := cleanShutdownFile{BrokerEpoch: cluster.NoBrokerEpoch}
 	if json.Unmarshal(data, &stop) != nil {
 		return cluster.NoBrokerEpoch, false, nil
 	}
@@ -49,7 +49,7 @@ func readCleanStop(fs disk.FS, dir string) (cluster.BrokerEpoch, bool, error) {
 
 // WriteCleanStop durably writes the clean-shutdown file.
 func WriteCleanStop(fs disk.FS, dir string, epoch cluster.BrokerEpoch) error {
-	data, err := json.Marshal(cleanStop{BrokerEpoch: epoch})
+	data, err := json.Marshal(cleanShutdownFile{BrokerEpoch: epoch})
 	if err != nil {
 		return err
 	}

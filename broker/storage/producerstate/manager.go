@@ -197,7 +197,7 @@ func (m *Manager) Update(b recordbatch.Batch, now time.Time) (EndedTxn, bool, er
 		return EndedTxn{}, false, nil
 	}
 	if b.IsControl() {
-		return m.updateMarker(b, now)
+		return m.applyTxnMarker(b, now)
 	}
 	p := m.producer(b.ProducerID())
 	p.setEpoch(b.ProducerEpoch())
@@ -216,7 +216,7 @@ func (m *Manager) Update(b recordbatch.Batch, now time.Time) (EndedTxn, bool, er
 	return EndedTxn{}, false, nil
 }
 
-func (m *Manager) updateMarker(b recordbatch.Batch, now time.Time) (EndedTxn, bool, error) {
+func (m *Manager) applyTxnMarker(b recordbatch.Batch, now time.Time) (EndedTxn, bool, error) {
 	marker, ok, err := b.Marker()
 	if err != nil || !ok {
 		return EndedTxn{}, false, err

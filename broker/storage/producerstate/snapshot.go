@@ -61,7 +61,7 @@ func (m *Manager) Snapshot() []byte {
 	for _, p := range producers {
 		out = appendEntry(out, p)
 	}
-	out = appendHistory(out, producers)
+	out = appendEarlierBatches(out, producers)
 	be.PutUint32(out[posSnapshotCRC:], crc32.Checksum(out[posSnapshotEntries:], castagnoli))
 	return out
 }
@@ -90,9 +90,9 @@ func appendEntry(out []byte, p *producer) []byte {
 	return be.AppendUint64(out, uint64(p.txnFirst))
 }
 
-// appendHistory writes the batches before each producer's last; nothing where
+// appendEarlierBatches writes the batches before each producer's last; nothing where
 // there are none.
-func appendHistory(out []byte, producers []*producer) []byte {
+func appendEarlierBatches(out []byte, producers []*producer) []byte {
 	be := binary.BigEndian
 	start := len(out)
 	out = be.AppendUint32(out, historyMagic)
@@ -129,7 +129,7 @@ func (m *Manager) Load(data []byte, now time.Time) error {
 	if err := loaded.readEntries(r, now); err != nil {
 		return err
 	}
-	if err := loaded.readHistory(r); err != nil {
+	if err := loaded.readEarlierBatches(r); err != nil {
 		return err
 	}
 	*m = *loaded
@@ -178,9 +178,9 @@ func (m *Manager) readEntries(r *snapshotReader, now time.Time) error {
 	return nil
 }
 
-// readHistory reads each producer's earlier batches, if present. It skips an unknown
+// readEarlierBatches reads each producer's earlier batches, if present. It skips an unknown
 // version, which only weakens duplicate detection.
-func (m *Manager) readHistory(r *snapshotReader) error {
+func (m *Manager) readEarlierBatches(r *snapshotReader) error {
 	if !r.has(historyHeaderBytes) {
 		return nil
 	}

@@ -130,16 +130,16 @@ func mustWrite(w io.WriteCloser, src []byte) {
 	}
 }
 
-// growBytes is the least by which the output buffer grows while the final size is unknown.
-const growBytes = 4096
+// bufferGrowthBytesMin is the least by which the output buffer grows while the final size is unknown.
+const bufferGrowthBytesMin = 4096
 
-// idleReadsMax bounds the reads of a decompressor that yield nothing.
-const idleReadsMax = 100
+// emptyReadsMax bounds the reads of a decompressor that yield nothing.
+const emptyReadsMax = 100
 
 // readAll appends all of r to dst, up to bytesMax bytes.
 func readAll(c Codec, dst []byte, r io.Reader, sizeHint, bytesMax int) ([]byte, error) {
 	start := len(dst)
-	dst = growTo(dst, start+min(max(4*sizeHint, growBytes), bytesMax+1))
+	dst = growTo(dst, start+min(max(4*sizeHint, bufferGrowthBytesMin), bytesMax+1))
 	for idle := 0; ; {
 		if len(dst) == cap(dst) {
 			dst = growTo(dst, start+min(2*(len(dst)-start), bytesMax+1))
@@ -155,7 +155,7 @@ func readAll(c Codec, dst []byte, r io.Reader, sizeHint, bytesMax int) ([]byte, 
 			return dst, nil
 		}
 		if err == nil && n == 0 {
-			if idle++; idle == idleReadsMax {
+			if idle++; idle == emptyReadsMax {
 				err = io.ErrNoProgress
 			}
 		}

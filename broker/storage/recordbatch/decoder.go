@@ -57,7 +57,7 @@ func (d *Decoder) Payload(b Batch) ([]byte, error) {
 	buf, err := codec.Decompress(d.buf[:0], b.Payload(), d.Limit())
 	if errors.Is(err, ErrBadCompression) {
 		// ValidateProduced accepts a few framings that Go's libraries refuse.
-		err = withRecords(b, func(records []byte) (err error) {
+		err = withDecompressedRecords(b, func(records []byte) (err error) {
 			buf, err = None.Decompress(d.buf[:0], records, d.Limit())
 			return err
 		})
@@ -144,7 +144,7 @@ type recordIterator struct {
 func newRecordIterator(b Batch, payload []byte) recordIterator {
 	return recordIterator{
 		b: b, c: cursor{p: payload}, index: -1, count: b.RecordCount(),
-		times: timesOf(b), lastDelta: -1, lastDeltaMax: b.LastOffsetDelta(),
+		times: recordTimesOf(b), lastDelta: -1, lastDeltaMax: b.LastOffsetDelta(),
 	}
 }
 

@@ -41,7 +41,7 @@ func (g *Downgrader) Append(dst []byte, b Batch, magic int8, from cluster.Offset
 	w := newRecordIterator(b, payload)
 	codec := b.Compression()
 	if codec == None || codec == Zstd {
-		return appendPlain(dst, &w, magic, from, bytesMax, oneAtLeast)
+		return appendUncompressedMessages(dst, &w, magic, from, bytesMax, oneAtLeast)
 	}
 	// Estimate from the batch's compression ratio how many uncompressed bytes can fit.
 	plainMax := int(int64(bytesMax) * int64(len(payload)) / int64(max(len(b.Payload()), 1)))
@@ -78,7 +78,7 @@ func (g *Downgrader) Append(dst []byte, b Batch, magic int8, from cluster.Offset
 	}
 	at := len(dst)
 	for {
-		dst = appendWrapper(dst[:at], g.inner, magic, codec, w.messageAttributes(magic), first)
+		dst = appendCompressedMessage(dst[:at], g.inner, magic, codec, w.messageAttributes(magic), first)
 		size := len(dst) - at
 		if size <= bytesMax || done.Messages == 1 {
 			if size > bytesMax && !oneAtLeast {
@@ -99,8 +99,8 @@ func (w *recordIterator) messageAttributes(magic int8) byte {
 	return 0
 }
 
-// appendPlain appends records as messages that are not compressed.
-func appendPlain(dst []byte, w *recordIterator, magic int8, from cluster.Offset, bytesMax int, oneAtLeast bool) ([]byte, DowngradeResult, error) {
+// appendUncompressedMessages appends records as messages that are not compressed.
+func appendUncompressedMessages(dst []byte, w *recordIterator, magic int8, from cluster.Offset, bytesMax int, oneAtLeast bool) ([]byte, DowngradeResult, error) {
 	var done DowngradeResult
 	at := len(dst)
 	for w.next() {
@@ -118,9 +118,9 @@ func appendPlain(dst []byte, w *recordIterator, magic int8, from cluster.Offset,
 	return dst, done, w.err
 }
 
-// appendWrapper appends a compressed message of the messages in inner. Its
+// appendCompressedMessage appends a compressed message of the messages in inner. Its
 // offset is that of the last of them and its timestamp the highest.
-func appendWrapper(dst, inner []byte, magic int8, codec Codec, flags byte, base cluster.Offset) []byte {
+func appendCompressedMessage(dst, inner []byte, magic int8, codec Codec, flags byte, base cluster.Offset) []byte {
 	be := binary.BigEndian
 	last, timestamp := cluster.Offset(0), NoTimestamp
 	for rest := inner; len(rest) > 0; {

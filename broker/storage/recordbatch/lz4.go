@@ -20,8 +20,8 @@ const (
 	lz4FlagVersion     = 0x40
 	lz4FlagsOptional   = lz4FlagContentSum | lz4FlagSize | lz4FlagBlockSum
 
-	lz4Stored       = 1 << 31 // in a block's size: the block is not compressed
-	lz4LastLiterals = 5       // a compressed block ends with this many literals
+	lz4UncompressedBlockFlag = 1 << 31 // in a block's size: the block is not compressed
+	lz4LastLiterals          = 5       // a compressed block ends with this many literals
 )
 
 var (
@@ -41,7 +41,7 @@ type lz4Blocks struct {
 
 func (f *lz4Blocks) open(src []byte) error {
 	end := lz4DescriptorEnd(src)
-	if end == 0 || binary.LittleEndian.Uint32(src) != lz4Magic || src[end] != descriptorSum(src[lz4MagicBytes:end]) {
+	if end == 0 || binary.LittleEndian.Uint32(src) != lz4Magic || src[end] != lz4DescriptorChecksum(src[lz4MagicBytes:end]) {
 		return errLZ4Header
 	}
 	flags, sizeClass := src[lz4MagicBytes], src[lz4MagicBytes+1]
@@ -64,7 +64,7 @@ func (f *lz4Blocks) next(dst []byte) (int, error) {
 		return 0, io.ErrUnexpectedEOF
 	}
 	header, rest := binary.LittleEndian.Uint32(f.rest), f.rest[4:]
-	size, sumBytes := int(header&^lz4Stored), 0
+	size, sumBytes := int(header&^lz4UncompressedBlockFlag), 0
 	if size == 0 && f.flags&lz4FlagContentSum != 0 || size > 0 && f.flags&lz4FlagBlockSum != 0 {
 		sumBytes = 4
 	}
@@ -77,7 +77,7 @@ func (f *lz4Blocks) next(dst []byte) (int, error) {
 	case size > f.blockBytes, sumBytes > 0 && binary.LittleEndian.Uint32(rest[size:]) != xxh32(rest[:size]):
 		return 0, errLZ4Block
 	}
-	n, err := f.decode(dst[:min(len(dst), f.blockBytes)], rest[:size], header&lz4Stored != 0)
+	n, err := f.decode(dst[:min(len(dst), f.blockBytes)], rest[:size], header&lz4UncompressedBlockFlag != 0)
 	if err == nil {
 		f.rest, f.missing = rest[size+sumBytes:], f.missing-uint64(n)
 	}

@@ -30,7 +30,7 @@ func withStandardLZ4Checksum(frame []byte) []byte {
 	if end == 0 {
 		return frame
 	}
-	right := descriptorSum(frame[lz4MagicBytes:end])
+	right := lz4DescriptorChecksum(frame[lz4MagicBytes:end])
 	if frame[end] == right {
 		return frame
 	}
@@ -42,11 +42,11 @@ func withStandardLZ4Checksum(frame []byte) []byte {
 // setV0LZ4Checksum gives a frame the checksum that readers of format v0 expect.
 func setV0LZ4Checksum(frame []byte) {
 	if end := lz4DescriptorEnd(frame); end > 0 {
-		frame[end] = descriptorSum(frame[:end])
+		frame[end] = lz4DescriptorChecksum(frame[:end])
 	}
 }
 
-func descriptorSum(b []byte) byte { return byte(xxh32(b) >> 8) }
+func lz4DescriptorChecksum(b []byte) byte { return byte(xxh32(b) >> 8) }
 
 // xxh32 is the XXH32 hash with seed 0. The LZ4 library does not export its own.
 func xxh32(b []byte) uint32 {

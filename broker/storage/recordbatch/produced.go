@@ -60,7 +60,7 @@ func (b Batch) ValidateProduced(rules ValidationRules) (ValidationResult, error)
 		return ValidationResult{}, invalid(err)
 	}
 	e := validator{
-		ValidationResult: ValidationResult{MaxTimestamp: NoTimestamp}, times: timesOf(b),
+		ValidationResult: ValidationResult{MaxTimestamp: NoTimestamp}, times: recordTimesOf(b),
 		bounds: newTimestampBounds(b, &rules), keysRequired: rules.KeysRequired,
 	}
 	var err error

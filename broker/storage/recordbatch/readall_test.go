@@ -32,7 +32,7 @@ func (r *idleReader) Read(p []byte) (int, error) {
 // TestReadAllEndsWithItsReader: at the end, at an error, at too much, or where
 // the reader yields nothing for too long; the buffer's earlier contents stay.
 func TestReadAllEndsWithItsReader(t *testing.T) {
-	data := bytes.Repeat([]byte("x"), 3*growBytes)
+	data := bytes.Repeat([]byte("x"), 3*bufferGrowthBytesMin)
 	for _, c := range []struct {
 		name     string
 		r        idleReader
@@ -42,8 +42,8 @@ func TestReadAllEndsWithItsReader(t *testing.T) {
 		{"just what may be", idleReader{0, data, io.EOF}, len(data), nil},
 		{"a byte more", idleReader{0, data, io.EOF}, len(data) - 1, ErrTooLarge},
 		{"nothing", idleReader{0, nil, io.EOF}, 0, nil},
-		{"idle for long", idleReader{idleReadsMax - 1, data, io.EOF}, len(data), nil},
-		{"idle for too long", idleReader{idleReadsMax, data, io.EOF}, len(data), io.ErrNoProgress},
+		{"idle for long", idleReader{emptyReadsMax - 1, data, io.EOF}, len(data), nil},
+		{"idle for too long", idleReader{emptyReadsMax, data, io.EOF}, len(data), io.ErrNoProgress},
 		{"broken", idleReader{0, data, io.ErrUnexpectedEOF}, len(data), io.ErrUnexpectedEOF},
 	} {
 		got, err := readAll(Gzip, []byte("head"), &c.r, 10, c.bytesMax)

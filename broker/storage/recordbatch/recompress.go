@@ -7,7 +7,7 @@ import "encoding/binary"
 // 0, 1, 2 ... Records of more than DecodedBytesMax give ErrInvalid.
 func (b Batch) AppendRewritten(dst []byte, found ValidationResult, c Codec, level int) ([]byte, error) {
 	at := len(dst)
-	err := withRecords(b, func(records []byte) error {
+	err := withDecompressedRecords(b, func(records []byte) error {
 		if found.Misnumbered {
 			records = renumber(records)
 		}

@@ -203,9 +203,9 @@ func addTimestamp(first, delta int64) int64 { return first + delta }
 // recordBytes is the size of a record's body, its length field left out.
 func recordBytes(timestampDelta int64, offsetDelta int32, key, value []byte, headers []Header) int {
 	n := 1 + varlongBytes(timestampDelta) + varlongBytes(int64(offsetDelta)) +
-		varbytesBytes(key) + varbytesBytes(value) + varlongBytes(int64(len(headers)))
+		varbytesEncodedSize(key) + varbytesEncodedSize(value) + varlongBytes(int64(len(headers)))
 	for _, h := range headers {
-		n += varlongBytes(int64(len(h.Key))) + len(h.Key) + varbytesBytes(h.Value)
+		n += varlongBytes(int64(len(h.Key))) + len(h.Key) + varbytesEncodedSize(h.Value)
 	}
 	return n
 }
@@ -244,7 +244,7 @@ func varlongBytes(v int64) int {
 	return n
 }
 
-func varbytesBytes(b []byte) int {
+func varbytesEncodedSize(b []byte) int {
 	if b == nil {
 		return 1
 	}

@@ -39,7 +39,7 @@ func TestStreamAndMemoryGiveTheSameVerdict(t *testing.T) {
 			records[r.IntN(len(records))] ^= 1 << r.IntN(8)
 		}
 		b = withPayload(b, codec, codec.Compress(nil, records))
-		memory := validator{times: timesOf(b), keysRequired: true}
+		memory := validator{times: recordTimesOf(b), keysRequired: true}
 		stream := memory
 		require.Equal(t, memory.checkInMemory(b), streamRecords(b, streamBytesMax, stream.checkRecord))
 		require.Equal(t, memory, stream)

@@ -12,7 +12,7 @@ type recordTimes struct {
 	logAppendTime bool
 }
 
-func timesOf(b Batch) recordTimes {
+func recordTimesOf(b Batch) recordTimes {
 	return recordTimes{first: b.FirstTimestamp(), max: b.MaxTimestamp(), logAppendTime: b.LogAppendTime()}
 }
 
@@ -45,7 +45,7 @@ func OffsetForTimestampFrom(b Batch, ts int64, from cluster.Offset, d *Decoder) 
 	}
 	p, err := d.checkedPayload(b)
 	if errors.Is(err, ErrUnreadable) {
-		o, timestamp, ok = searchStream(b, ts, from)
+		o, timestamp, ok = streamSearchByTimestamp(b, ts, from)
 		return o, timestamp, ok, nil
 	}
 	if err != nil {
@@ -60,11 +60,11 @@ func OffsetForTimestampFrom(b Batch, ts int64, from cluster.Offset, d *Decoder) 
 	return cluster.NoOffset, NoTimestamp, false, w.err
 }
 
-// searchStream searches a batch that a Decoder cannot read. Consumers can still
+// streamSearchByTimestamp searches a batch that a Decoder cannot read. Consumers can still
 // read it if it is only huge, or has wrong offset deltas. Compaction never
 // removes records from such a batch, so a record's index gives its offset.
-func searchStream(b Batch, ts int64, from cluster.Offset) (o cluster.Offset, timestamp int64, ok bool) {
-	times := timesOf(b)
+func streamSearchByTimestamp(b Batch, ts int64, from cluster.Offset) (o cluster.Offset, timestamp int64, ok bool) {
+	times := recordTimesOf(b)
 	err := streamRecords(b, streamBytesMax, func(index int32, r recordSummary) {
 		if !ok {
 			o, timestamp = b.BaseOffset()+cluster.Offset(index), times.at(r.timestampDelta)

@@ -23,7 +23,7 @@ func (d *Decoder) AppendUpgraded(dst, set []byte, bytesMax int) ([]byte, Upgrade
 		if err != nil {
 			return dst[:at], UpgradeResult{}, err
 		}
-		if b.count > 0 && b.UncompressedBytes()+b.nextBytes(m) > bytesMax {
+		if b.count > 0 && b.UncompressedBytes()+b.encodedRecordSize(m) > bytesMax {
 			dst = b.AppendTo(dst)
 			b.Reset(Options{})
 		}
@@ -44,8 +44,8 @@ func (d *Decoder) AppendUpgraded(dst, set []byte, bytesMax int) ([]byte, Upgrade
 	return dst, done, nil
 }
 
-// nextBytes is the number of bytes that a message would add to the batch.
-func (b *Builder) nextBytes(m Message) int {
+// encodedRecordSize is the number of bytes that a message would add to the batch.
+func (b *Builder) encodedRecordSize(m Message) int {
 	n := recordBytes(m.Timestamp-b.firstTimestamp, b.lastDelta+1, m.Key, m.Value, nil)
 	return n + varlongBytes(int64(n))
 }

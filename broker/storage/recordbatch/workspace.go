@@ -58,9 +58,9 @@ func (w *workspace) release(slots chan struct{}) {
 	<-slots
 }
 
-// withRecords calls use with a batch's records, decompressed to at most
+// withDecompressedRecords calls use with a batch's records, decompressed to at most
 // DecodedBytesMax. They are valid during the call.
-func withRecords(b Batch, use func(records []byte) error) error {
+func withDecompressedRecords(b Batch, use func(records []byte) error) error {
 	try := func(slots chan struct{}, bytesMax int) error {
 		w := acquireWorkspace(slots)
 		defer w.release(slots)

@@ -2,9 +2,9 @@ package segment
 
 import "strandline/internal/cluster"
 
-// boundariesKept is how many batch boundaries a segment caches. A few suffice, because
+// cachedBatchEndsMax is how many batch boundaries a segment caches. A few suffice, because
 // most fetches start where a recent fetch or append ended.
-const boundariesKept = 16
+const cachedBatchEndsMax = 16
 
 // boundaries is a ring of recently seen batch ends, by offset and position.
 // Entries stay valid while the file is only appended to.
@@ -20,15 +20,15 @@ type boundary struct {
 
 func (r *boundaries) add(next cluster.Offset, end int64) {
 	if r.ring == nil {
-		r.ring = make([]boundary, 0, boundariesKept)
+		r.ring = make([]boundary, 0, cachedBatchEndsMax)
 	}
 	b := boundary{next, end}
-	if len(r.ring) < boundariesKept {
+	if len(r.ring) < cachedBatchEndsMax {
 		r.ring = append(r.ring, b)
 		return
 	}
 	r.ring[r.at] = b
-	r.at = (r.at + 1) % boundariesKept
+	r.at = (r.at + 1) % cachedBatchEndsMax
 }
 
 func (r *boundaries) find(next cluster.Offset) (int64, bool) {
@@ -40,9 +40,9 @@ func (r *boundaries) find(next cluster.Offset) (int64, bool) {
 	return 0, false
 }
 
-// writeMarks maps positions in a segment file to the total bytes that all logs had
+// recentWritePositions maps positions in a segment file to the total bytes that all logs had
 // written by then. It shows which part of the file was written recently.
-type writeMarks struct{ marks []writeMark }
+type recentWritePositions struct{ marks []writeMark }
 
 type writeMark struct {
 	position int64
@@ -55,7 +55,7 @@ const (
 	writeMarkBytes = 4 << 20
 )
 
-func (w *writeMarks) add(position, total int64) {
+func (w *recentWritePositions) add(position, total int64) {
 	if n := len(w.marks); n > 0 && position-w.marks[n-1].position < writeMarkBytes {
 		return
 	}

@@ -13,17 +13,17 @@ func TestBoundariesForgetTheOldestFirst(t *testing.T) {
 	var r boundaries
 	_, ok := r.find(0)
 	require.False(t, ok)
-	for i := range 3*boundariesKept + 5 {
+	for i := range 3*cachedBatchEndsMax + 5 {
 		r.add(cluster.Offset(10*i), int64(100*i))
 		for j := range i + 2 {
 			end, ok := r.find(cluster.Offset(10 * j))
-			require.Equal(t, j <= i && j > i-boundariesKept, ok, "%d after %d", j, i)
+			require.Equal(t, j <= i && j > i-cachedBatchEndsMax, ok, "%d after %d", j, i)
 			if ok {
 				require.EqualValues(t, 100*j, end)
 			}
 		}
 	}
-	require.Len(t, r.ring, boundariesKept)
+	require.Len(t, r.ring, cachedBatchEndsMax)
 }
 
 // TestResidentIsWhatWasWrittenLast: the newest bytes count as resident, as far

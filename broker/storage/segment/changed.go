@@ -71,9 +71,9 @@ func (s *Segment) checkLog(f disk.File) error {
 	return nil
 }
 
-// checkTxns verifies the transaction index file's checksum. Unlike in the other indexes, a lookup cannot detect a wrong
+// verifyTxnIndexChecksum verifies the transaction index file's checksum. Unlike in the other indexes, a lookup cannot detect a wrong
 // entry.
-func (s *Segment) checkTxns(f disk.File) error {
+func (s *Segment) verifyTxnIndexChecksum(f disk.File) error {
 	st, sum := s.state(), crc32.NewIEEE()
 	if st.txnSum == 0 {
 		return nil
@@ -85,11 +85,11 @@ func (s *Segment) checkTxns(f disk.File) error {
 	return err
 }
 
-// checkCached checks a file of the handle cache once, and again after a send from it has failed.
-func (s *Segment) checkCached(name string, h *disk.Handle) error {
+// verifyCachedHandle checks a file of the handle cache once, and again after a send from it has failed.
+func (s *Segment) verifyCachedHandle(name string, h *disk.Handle) error {
 	checked, check := &s.checkedLog, s.checkLog
 	if name == s.txnName {
-		checked, check = &s.checkedTxns, s.checkTxns
+		checked, check = &s.checkedTxns, s.verifyTxnIndexChecksum
 	} else if name != s.logName {
 		return nil
 	}

@@ -115,8 +115,8 @@ func dumpOffsets(fs disk.FS, name string, data []byte, base cluster.Offset, deep
 		for i := range entries {
 			pos := int64(i) * OffsetEntryBytes
 			if v != nil {
-				if err := v.checkOffset(entries[i]); err != nil {
-					return entryError(name, pos, err)
+				if err := v.checkOffsetIndexEntry(entries[i]); err != nil {
+					return indexEntryError(name, pos, err)
 				}
 			}
 			if err := emit(DumpItem{Position: pos, Offset: &entries[i]}); err != nil {
@@ -134,8 +134,8 @@ func dumpTimes(fs disk.FS, name string, data []byte, base cluster.Offset, deep b
 		for i := range entries {
 			pos := int64(i) * TimeEntryBytes
 			if v != nil {
-				if err := v.checkTime(entries[i]); err != nil {
-					return entryError(name, pos, err)
+				if err := v.checkTimeIndexEntry(entries[i]); err != nil {
+					return indexEntryError(name, pos, err)
 				}
 			}
 			if err := emit(DumpItem{Position: pos, Time: &entries[i]}); err != nil {
@@ -168,16 +168,16 @@ func withLogView(fs disk.FS, name string, base cluster.Offset, deep bool, fn fun
 	return errors.Join(err, f.Close())
 }
 
-// entryError reports an index entry that contradicts the log as corruption. I/O errors are not blamed on the index.
-func entryError(name string, position int64, err error) error {
+// indexEntryError reports an index entry that contradicts the log as corruption. I/O errors are not blamed on the index.
+func indexEntryError(name string, position int64, err error) error {
 	if errors.As(err, new(*CorruptError)) || errors.Is(err, ErrPastLog) || errors.Is(err, errOffsetIndexMismatch) {
 		return &CorruptError{name, position, err}
 	}
 	return err
 }
 
-// checkOffset compares an offset index entry with the batch at its position (S1).
-func (v *view) checkOffset(e OffsetEntry) error {
+// checkOffsetIndexEntry compares an offset index entry with the batch at its position (S1).
+func (v *view) checkOffsetIndexEntry(e OffsetEntry) error {
 	if e.Position >= v.bytes {
 		return fmt.Errorf("position %d of %d bytes: %w", e.Position, v.bytes, ErrPastLog)
 	}
@@ -192,8 +192,8 @@ func (v *view) checkOffset(e OffsetEntry) error {
 	return nil
 }
 
-// checkTime compares a time index entry with the batches up to its offset (S2).
-func (v *view) checkTime(e TimeEntry) error {
+// checkTimeIndexEntry compares a time index entry with the batches up to its offset (S2).
+func (v *view) checkTimeIndexEntry(e TimeEntry) error {
 	w := v.walkHeaders(0)
 	defer w.close()
 	greatest := noTimestamp
@@ -348,9 +348,9 @@ func sizeOf(p []byte) int {
 	return len(p)
 }
 
-// oneLine quotes text that has unprintable characters. Headers come from clients
+// quoteIfUnprintable quotes text that has unprintable characters. Headers come from clients
 // and could contain newlines or terminal escapes.
-func oneLine(text string) string {
+func quoteIfUnprintable(text string) string {
 	if utf8.ValidString(text) && strings.IndexFunc(text, func(r rune) bool { return !unicode.IsPrint(r) }) < 0 {
 		return text
 	}
@@ -371,7 +371,7 @@ func (i DumpItem) String() string {
 		case "key", "payload":
 			fmt.Fprintf(&b, "%s: %q", f.Name, f.Value)
 		default:
-			fmt.Fprintf(&b, "%s: %s", oneLine(f.Name), oneLine(fmt.Sprint(f.Value)))
+			fmt.Fprintf(&b, "%s: %s", quoteIfUnprintable(f.Name), quoteIfUnprintable(fmt.Sprint(f.Value)))
 		}
 	}
 	return b.String()

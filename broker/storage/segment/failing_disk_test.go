@@ -125,7 +125,7 @@ func TestOpeningOnAFailingDisk(t *testing.T) {
 	const interval = 1 // so that the tail is looked at, too
 	long := func(t *testing.T, w Location) *Segment {
 		var f files
-		for i, n := range []int{100, 100, shortIndexBytes + 16*interval} {
+		for i, n := range []int{100, 100, unindexedTailSlackBytes + 16*interval} {
 			f.log = append(f.log, sized(t, cluster.Offset(i), n, int64(i+1))...)
 		}
 		f.times = AppendTimeEntry(nil, 0, TimeEntry{3, 2})

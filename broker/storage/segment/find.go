@@ -32,7 +32,7 @@ type Limits struct {
 // Range returns the byte range of the batches within lim, starting with the batch that contains or follows from. An empty
 // range with AtEnd set means that the segment has no such batch.
 func (s *Segment) Range(from cluster.Offset, lim Limits) (Range, error) {
-	r, err := s.rangeIndexed(from, lim, true)
+	r, err := s.findByteRange(from, lim, true)
 	if err == nil {
 		return r, nil
 	}
@@ -40,14 +40,14 @@ func (s *Segment) Range(from cluster.Offset, lim Limits) (Range, error) {
 	if errors.As(err, &corrupt) {
 		// Perhaps only the index is wrong (S4).
 		fixed := s.reindexOnce(err)
-		if r, err = s.rangeIndexed(from, lim, fixed); fixed && errors.As(err, &corrupt) {
-			return s.rangeIndexed(from, lim, false)
+		if r, err = s.findByteRange(from, lim, fixed); fixed && errors.As(err, &corrupt) {
+			return s.findByteRange(from, lim, false)
 		}
 	}
 	return r, err
 }
 
-func (s *Segment) rangeIndexed(from cluster.Offset, lim Limits, useIndex bool) (Range, error) {
+func (s *Segment) findByteRange(from cluster.Offset, lim Limits, useIndex bool) (Range, error) {
 	v, err := s.view(useIndex)
 	if err != nil {
 		return Range{}, err

@@ -49,9 +49,9 @@ func readIndexEnd(fs disk.FS, name string, width int) (x indexFile, err error) {
 	return x, err
 }
 
-// shortIndexBytes is how much log, beyond the index interval, may follow the last
+// unindexedTailSlackBytes is how much log, beyond the index interval, may follow the last
 // index entry before the index is suspected to be truncated.
-const shortIndexBytes = 64 << 10
+const unindexedTailSlackBytes = 64 << 10
 
 // checkIndexes sets st's entry counts and maximum timestamp from the last entries of the index files, or returns
 // ErrNeedsRecovery.
@@ -85,8 +85,8 @@ func (s *Segment) checkIndexes(st *state, intervalBytes int) (OffsetEntry, error
 	if st.txnCount, err = s.txnIndexCount(); err != nil {
 		return last, err
 	}
-	if after := st.bytes - last.Position; after > 16*int64(intervalBytes)+shortIndexBytes {
-		return last, s.checkTail(last, *st, 16*int64(intervalBytes)+shortIndexBytes)
+	if after := st.bytes - last.Position; after > 16*int64(intervalBytes)+unindexedTailSlackBytes {
+		return last, s.checkUnindexedTail(last, *st, 16*int64(intervalBytes)+unindexedTailSlackBytes)
 	}
 	return last, nil
 }
@@ -102,9 +102,9 @@ func (s *Segment) txnIndexCount() (int, error) {
 	return int(info.Bytes / TxnEntryBytes), err
 }
 
-// checkTail detects a truncated offset index: a long stretch of log after the last entry must be one large batch, not many
+// checkUnindexedTail detects a truncated offset index: a long stretch of log after the last entry must be one large batch, not many
 // batches that should have been indexed.
-func (s *Segment) checkTail(last OffsetEntry, st state, mostBytes int64) error {
+func (s *Segment) checkUnindexedTail(last OffsetEntry, st state, mostBytes int64) error {
 	f, err := s.location.FS.OpenReadOnly(s.logName)
 	if err != nil {
 		return err
@@ -118,7 +118,7 @@ func (s *Segment) checkTail(last OffsetEntry, st state, mostBytes int64) error {
 		}
 	}
 	if w.err != nil {
-		err = s.walkError(w.err)
+		err = s.mapCorruptionToRecovery(w.err)
 	}
 	return errors.Join(err, f.Close())
 }
@@ -144,7 +144,7 @@ func OpenSealed(w Location, base, next cluster.Offset, intervalBytes int) (*Segm
 	if st.offsetOfMaxTimestamp >= next && st.timeCount > 0 {
 		return nil, needsRecovery(s.timeName, "last entry at offset %d, the next segment starts at %d", st.offsetOfMaxTimestamp, next)
 	}
-	if st.dataEnd, err = s.sealedEnd(last, &st); err != nil {
+	if st.dataEnd, err = s.scanForEndOffset(last, &st); err != nil {
 		return nil, err
 	}
 	if st.dataEnd > next {
@@ -154,9 +154,9 @@ func OpenSealed(w Location, base, next cluster.Offset, intervalBytes int) (*Segm
 	return s, nil
 }
 
-// sealedEnd walks from the last index entry to the end of the file and returns
+// scanForEndOffset walks from the last index entry to the end of the file and returns
 // one past its last offset. It notes the last batch in st.
-func (s *Segment) sealedEnd(last OffsetEntry, st *state) (cluster.Offset, error) {
+func (s *Segment) scanForEndOffset(last OffsetEntry, st *state) (cluster.Offset, error) {
 	if st.bytes == 0 {
 		return s.base, nil
 	}
@@ -173,7 +173,7 @@ func (s *Segment) sealedEnd(last OffsetEntry, st *state) (cluster.Offset, error)
 		}
 	}
 	if w.err != nil {
-		err = s.walkError(w.err)
+		err = s.mapCorruptionToRecovery(w.err)
 	}
 	st.last = lastBatch{w.h.Position, w.h.Base, w.h.crc}
 	return w.h.Next, errors.Join(err, f.Close())
@@ -210,7 +210,7 @@ func OpenActive(w Location, base cluster.Offset, intervalBytes int) (_ *Segment,
 	if err := s.loadIndexes(&st); err != nil {
 		return nil, err
 	}
-	if err := s.walkTail(f, &st, last, intervalBytes); err != nil {
+	if err := s.indexTailBatches(f, &st, last, intervalBytes); err != nil {
 		return nil, err
 	}
 	st.handle = disk.NewHandle(f, nil)
@@ -248,8 +248,8 @@ func (s *Segment) loadIndexes(st *state) error {
 	return nil
 }
 
-// walkTail adds the batches after the last index entry to st and its indexes.
-func (s *Segment) walkTail(f disk.File, st *state, last OffsetEntry, intervalBytes int) error {
+// indexTailBatches adds the batches after the last index entry to st and its indexes.
+func (s *Segment) indexTailBatches(f disk.File, st *state, last OffsetEntry, intervalBytes int) error {
 	bytes := st.bytes
 	if bytes == 0 {
 		return nil
@@ -257,7 +257,7 @@ func (s *Segment) walkTail(f disk.File, st *state, last OffsetEntry, intervalByt
 	first := headerWalk{src: f, name: s.logName, limit: bytes, from: s.base}
 	defer first.close()
 	if !first.next() {
-		return s.walkError(first.err)
+		return s.mapCorruptionToRecovery(first.err)
 	}
 	st.backdateCreation(first.h.MaxTimestamp)
 	w := headerWalk{src: f, name: s.logName, pos: last.Position, limit: bytes, from: s.base}
@@ -268,7 +268,7 @@ func (s *Segment) walkTail(f disk.File, st *state, last OffsetEntry, intervalByt
 		}
 		s.indexBatch(st, w.h, intervalBytes)
 	}
-	return s.walkError(w.err)
+	return s.mapCorruptionToRecovery(w.err)
 }
 
 // backdateCreation sets the segment's creation time to its first batch's timestamp, if that is
@@ -280,8 +280,8 @@ func (st *state) backdateCreation(firstTimestamp int64) {
 	}
 }
 
-// walkError turns corruption found by a walk into ErrNeedsRecovery.
-func (s *Segment) walkError(err error) error {
+// mapCorruptionToRecovery turns corruption found by a walk into ErrNeedsRecovery.
+func (s *Segment) mapCorruptionToRecovery(err error) error {
 	if errors.As(err, new(*CorruptError)) {
 		return needsRecovery(s.logName, "%v", err)
 	}
@@ -438,7 +438,7 @@ func (s *Segment) rewriteIndexes(st *state, sync bool) error {
 	}
 	s.indexWritten, s.timeWritten, s.txnWritten = len(st.index), len(st.timeIndex), len(st.txns)*TxnEntryBytes
 	if len(st.txns) == 0 {
-		return removeIfThere(s.location.FS, s.txnName)
+		return removeIfExists(s.location.FS, s.txnName)
 	}
 	return s.overwriteFile(s.txnName, encodeTxns(st.txns), sync)
 }

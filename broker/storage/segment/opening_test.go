@@ -150,7 +150,7 @@ func TestWhatOpeningBelieves(t *testing.T) {
 // where a single batch makes it up, and else tells of an index that lost its end.
 func TestTailsThatShouldHaveEntries(t *testing.T) {
 	const interval = 1000
-	const most = 16*interval + shortIndexBytes
+	const most = 16*interval + unindexedTailSlackBytes
 	small := make([]int, most/100)
 	for i := range small {
 		small[i] = 100

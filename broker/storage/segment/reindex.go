@@ -114,7 +114,7 @@ func (s *Segment) SaveIndexes() error {
 	case !s.txnIndexRebuilt.Load():
 		return nil
 	case len(st.txns) == 0:
-		return removeIfThere(s.location.FS, s.txnName)
+		return removeIfExists(s.location.FS, s.txnName)
 	}
 	return s.overwriteFile(s.txnName, encodeTxns(st.txns), true)
 }

@@ -20,13 +20,13 @@ func FileSuffixes() []string {
 // FinishCleaned after the last write, and SealRewritten once the files have their
 // final names.
 func CreateCleaned(w Location, base cluster.Offset, now time.Time) (*Segment, error) {
-	s := newSegmentNamed(w, base, CleanedSuffix)
+	s := newSegmentWithSuffix(w, base, CleanedSuffix)
 	for _, name := range []string{s.indexName, s.timeName, s.txnName} {
-		if err := errors.Join(removeIfThere(w.FS, name), touch(w.FS, name)); err != nil {
+		if err := errors.Join(removeIfExists(w.FS, name), touch(w.FS, name)); err != nil {
 			return nil, err
 		}
 	}
-	if err := removeIfThere(w.FS, s.logName); err != nil {
+	if err := removeIfExists(w.FS, s.logName); err != nil {
 		return nil, err
 	}
 	f, err := w.FS.Create(s.logName)
@@ -55,7 +55,7 @@ func (s *Segment) RemoveCleaned() error {
 	s.Close()
 	var errs []error
 	for _, name := range []string{s.logName, s.indexName, s.timeName, s.txnName} {
-		errs = append(errs, removeIfThere(s.location.FS, name))
+		errs = append(errs, removeIfExists(s.location.FS, name))
 	}
 	return errors.Join(errs...)
 }

@@ -23,10 +23,10 @@ var ErrRemoved = errors.New("segment was removed")
 // noTimestamp is the maximum timestamp of a segment without batches.
 const noTimestamp = recordbatch.NoTimestamp
 
-// indexWriteBytes is how many bytes of the active segment's index are buffered before
+// indexWriteBufferBytes is how many bytes of the active segment's index are buffered before
 // an append writes them. Recovery rebuilds lost entries, so one write in hundreds of
 // appends is enough.
-const indexWriteBytes = 512 * OffsetEntryBytes
+const indexWriteBufferBytes = 512 * OffsetEntryBytes
 
 // Location says where a log's files are and how to open them.
 type Location struct {
@@ -66,7 +66,7 @@ type Segment struct {
 	// openedWith is the last entry that the time index file had at opening.
 	openedWith    TimeEntry
 	checkingTimes disk.Mutex
-	// checkedLog and checkedTxns are the cached handles that checkCached has passed.
+	// checkedLog and checkedTxns are the cached handles that verifyCachedHandle has passed.
 	checkedLog, checkedTxns atomic.Pointer[disk.Handle]
 
 	// Only the writer uses these fields: how much of each in-memory index is in its file,
@@ -82,7 +82,7 @@ type Segment struct {
 		sync.RWMutex
 		state
 		hints boundaries
-		marks writeMarks
+		marks recentWritePositions
 	}
 }
 
@@ -115,10 +115,10 @@ type state struct {
 // versions counts the segments, for Segment.version.
 var versions atomic.Int64
 
-func newSegment(w Location, base cluster.Offset) *Segment { return newSegmentNamed(w, base, "") }
+func newSegment(w Location, base cluster.Offset) *Segment { return newSegmentWithSuffix(w, base, "") }
 
-// newSegmentNamed is newSegment whose files' names end in a suffix.
-func newSegmentNamed(w Location, base cluster.Offset, suffix string) *Segment {
+// newSegmentWithSuffix is newSegment whose files' names end in a suffix.
+func newSegmentWithSuffix(w Location, base cluster.Offset, suffix string) *Segment {
 	s := &Segment{
 		location: w, base: base, version: versions.Add(1),
 		logName:   path.Join(w.Dir, Name(base, LogSuffix)+suffix),
@@ -142,17 +142,17 @@ func Create(w Location, base cluster.Offset, now time.Time) (*Segment, error) {
 	made := []string{s.logName}
 	for _, name := range []string{s.indexName, s.timeName} {
 		// A leftover index without its log is of no use.
-		if err = errors.Join(removeIfThere(w.FS, name), touch(w.FS, name)); err != nil {
+		if err = errors.Join(removeIfExists(w.FS, name), touch(w.FS, name)); err != nil {
 			break
 		}
 		made = append(made, name)
 	}
 	if err == nil {
-		err = removeIfThere(w.FS, s.txnName)
+		err = removeIfExists(w.FS, s.txnName)
 	}
 	if err != nil {
 		for _, name := range made {
-			err = errors.Join(err, removeIfThere(w.FS, name))
+			err = errors.Join(err, removeIfExists(w.FS, name))
 		}
 		return nil, errors.Join(err, f.Close())
 	}
@@ -170,7 +170,7 @@ func touch(fs disk.FS, name string) error {
 	return f.Close()
 }
 
-func removeIfThere(fs disk.FS, name string) error {
+func removeIfExists(fs disk.FS, name string) error {
 	if err := fs.Remove(name); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
@@ -283,7 +283,7 @@ func (s *Segment) openCached(name string) (*disk.Handle, error) {
 	}
 	h, err := s.location.Handles.Get(disk.HandleKey{Name: name, Version: s.version})
 	if err == nil {
-		err = s.checkCached(name, h)
+		err = s.verifyCachedHandle(name, h)
 	}
 	if s.removed.Load() || s.closed.Load() {
 		err = ErrRemoved
@@ -434,12 +434,12 @@ func (s *Segment) AddAborted(t producerstate.AbortedTxn) {
 // only once many have accumulated.
 func (s *Segment) WriteIndexes(all bool) error {
 	st := s.state()
-	if all || len(st.index)-s.indexWritten >= indexWriteBytes {
+	if all || len(st.index)-s.indexWritten >= indexWriteBufferBytes {
 		if err := s.writeIndex(s.indexName, st.index, &s.indexWritten); err != nil {
 			return err
 		}
 	}
-	if all || len(st.timeIndex)-s.timeWritten >= indexWriteBytes {
+	if all || len(st.timeIndex)-s.timeWritten >= indexWriteBufferBytes {
 		if err := s.writeIndex(s.timeName, st.timeIndex, &s.timeWritten); err != nil {
 			return err
 		}

@@ -73,7 +73,7 @@ func TestIndexesAreWrittenByTheHundreds(t *testing.T) {
 		s.PublishBatches(p, interval, time.UnixMilli(2), 0)
 		require.NoError(t, s.WriteIndexes(false))
 	}
-	const timesAtOnce = (indexWriteBytes + TimeEntryBytes - 1) / TimeEntryBytes
+	const timesAtOnce = (indexWriteBufferBytes + TimeEntryBytes - 1) / TimeEntryBytes
 	wantIndex, wantTimes := 0, 0
 	for i := range 1300 {
 		write(i, 0)

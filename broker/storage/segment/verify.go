@@ -70,7 +70,7 @@ func (s *Segment) Verify(stored Summary) error {
 	case known && got.Max == stored.Max:
 		s.timeIndexSuspect.Store(false)
 	case known:
-		return s.repairTimes()
+		return s.repairTimeIndex()
 	case !st.sealed: // appends would build on a wrong maximum
 		return s.CheckTimes()
 	}
@@ -120,14 +120,14 @@ func (s *Segment) CheckTimes() error {
 		return found && !exceeded
 	})
 	if err == nil && (!found || exceeded) {
-		return s.repairTimes()
+		return s.repairTimeIndex()
 	}
 	return s.finishTimeCheck(err)
 }
 
 func (e TimeEntry) describes(h Header) bool { return e == TimeEntry{h.MaxTimestamp, h.Next - 1} }
 
-func (s *Segment) repairTimes() error {
+func (s *Segment) repairTimeIndex() error {
 	if !s.state().sealed {
 		return needsRecovery(s.timeName, "%v", errTimeIndexMismatch)
 	}

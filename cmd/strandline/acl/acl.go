@@ -29,7 +29,7 @@ authorizer.class.name.
 func Command(c *client.Flags) *cobra.Command {
 	cmd := usage.AsCommandGroup(&cobra.Command{Use: "acl", Short: "List, grant and revoke rights", Long: aclHelp})
 	c.AddTo(cmd)
-	cmd.AddCommand(newList(c), newGrant(c), newRevoke(c), newImport(c), newExplain(c), newSuggest(c))
+	cmd.AddCommand(newListCommand(c), newGrantCommand(c), newRevokeCommand(c), newImportCommand(c), newExplainCommand(c), newSuggestCommand(c))
 	return cmd
 }
 

@@ -34,7 +34,7 @@ Other ACLs may still give the same right, such as those with a prefix or for Use
   strandline acl revoke --principal alice --producer --topic orders
   strandline acl revoke --principal bob --all`
 
-func newGrant(c *client.Flags) *cobra.Command {
+func newGrantCommand(c *client.Flags) *cobra.Command {
 	var (
 		r      grantFlags
 		dryRun bool
@@ -83,7 +83,7 @@ func create(ctx context.Context, conn *client.Connection, acls []access.ACL) err
 	return err
 }
 
-func newRevoke(c *client.Flags) *cobra.Command {
+func newRevokeCommand(c *client.Flags) *cobra.Command {
 	var (
 		r   grantFlags
 		all bool

@@ -26,7 +26,7 @@ count only with --host.
 
   strandline acl explain --principal bob --operation Read --topic orders`
 
-func newExplain(c *client.Flags) *cobra.Command {
+func newExplainCommand(c *client.Flags) *cobra.Command {
 	var (
 		s               selectionFlags
 		operation, host string
@@ -88,9 +88,9 @@ func printExplanation(c *client.Flags, q authorizer.Question, e report.ACLDecisi
 	switch {
 	case e.Allowed:
 	case e.ACL != nil:
-		verdict, remedy = "denied", commandFor(c, "revoke", *e.ACL)
+		verdict, remedy = "denied", aclCommandLine(c, "revoke", *e.ACL)
 	default:
-		verdict, remedy = "denied", commandFor(c, "grant", allowACLFor(q))
+		verdict, remedy = "denied", aclCommandLine(c, "grant", allowACLFor(q))
 	}
 	if c.JSON() {
 		return output.PrintJSON([]struct {
@@ -104,7 +104,7 @@ func printExplanation(c *client.Flags, q authorizer.Question, e report.ACLDecisi
 	case e.Allowed:
 		return nil
 	case e.ACL != nil:
-		fmt.Fprintf(output.Stdout, "A Deny beats every Allow, so remove it first:\n  %s\nThen, unless another ACL allows it:\n  %s\n", remedy, commandFor(c, "grant", allowACLFor(q)))
+		fmt.Fprintf(output.Stdout, "A Deny beats every Allow, so remove it first:\n  %s\nThen, unless another ACL allows it:\n  %s\n", remedy, aclCommandLine(c, "grant", allowACLFor(q)))
 	default:
 		fmt.Fprintf(output.Stdout, "To grant it:\n  %s\n", remedy)
 	}
@@ -121,8 +121,8 @@ func allowACLFor(q authorizer.Question) access.ACL {
 	}
 }
 
-// commandFor returns the command line that grants or revokes an ACL.
-func commandFor(c *client.Flags, verb string, a access.ACL) string {
+// aclCommandLine returns the command line that grants or revokes an ACL.
+func aclCommandLine(c *client.Flags, verb string, a access.ACL) string {
 	args := fmt.Sprintf("acl %s --principal %s --operation %s", verb, output.ShellQuote(a.Principal), a.Operation)
 	if flag := map[access.ResourceType]string{access.Topic: "topic", access.Group: "group", access.TransactionalID: "transactional-id"}[a.Resource]; flag != "" {
 		args += " --" + flag + " " + output.ShellQuote(a.Name)

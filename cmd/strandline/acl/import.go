@@ -28,7 +28,7 @@ ACLs that the cluster already has stay. The list may come from Apache Kafka.
 
 const maxImportBytes = 64 << 20
 
-func newImport(c *client.Flags) *cobra.Command {
+func newImportCommand(c *client.Flags) *cobra.Command {
 	var dryRun bool
 	cmd := &cobra.Command{
 		Use: "import FILE", Short: "Create the ACLs of another cluster's list", Long: importHelp, Args: usage.ExactArgs(1, "one file, or -"),
@@ -41,7 +41,7 @@ func newImport(c *client.Flags) *cobra.Command {
 				}
 				defer in.Close()
 			}
-			acls, err := readList(in)
+			acls, err := readACLsFromJSON(in)
 			if err != nil {
 				return usage.Errorf("%s: %w", output.SafeName(in.Name()), err)
 			}
@@ -52,9 +52,9 @@ func newImport(c *client.Flags) *cobra.Command {
 	return cmd
 }
 
-// readList reads the JSON lines that printACLs writes. One bad entry refuses the whole list,
+// readACLsFromJSON reads the JSON lines that printACLs writes. One bad entry refuses the whole list,
 // because the entry could be a Deny.
-func readList(in io.Reader) ([]access.ACL, error) {
+func readACLsFromJSON(in io.Reader) ([]access.ACL, error) {
 	data, err := io.ReadAll(io.LimitReader(textfile.NewReader(in), maxImportBytes+1))
 	if err != nil {
 		return nil, err

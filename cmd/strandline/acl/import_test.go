@@ -20,7 +20,7 @@ func TestListIsReadBack(t *testing.T) {
 	require.NoError(t, err)
 	list := string(data)
 	for _, saved := range []string{list, "\ufeff" + list + "\r\n", strings.Replace(list, "Deny", "DENY", 1)} {
-		got, err := readList(strings.NewReader(saved))
+		got, err := readACLsFromJSON(strings.NewReader(saved))
 		require.NoError(t, err)
 		require.Equal(t, []access.ACL{want}, got)
 	}
@@ -34,7 +34,7 @@ func TestListIsReadBack(t *testing.T) {
 		`"pay-" is not a valid name`:                strings.Replace(list, access.TransactionalID.String(), "Cluster", 1),
 		`ACL 2: "" is not a valid resourceType`:     list + "\n{}",
 	} {
-		_, err := readList(strings.NewReader(saved))
+		_, err := readACLsFromJSON(strings.NewReader(saved))
 		require.ErrorContains(t, err, cause)
 	}
 }

@@ -16,7 +16,7 @@ const listHelp = `List ACLs.
 With a resource, the list has every ACL that applies to it: literal, wildcard and
 prefixed. With a principal, it also has the ACLs of User:*.`
 
-func newList(c *client.Flags) *cobra.Command {
+func newListCommand(c *client.Flags) *cobra.Command {
 	var s selectionFlags
 	cmd := &cobra.Command{
 		Use: "list", Short: "List ACLs", Long: listHelp, Args: usage.ExactArgs(0, "no argument"),

@@ -8,9 +8,9 @@ import (
 	"strandline/metadata/access"
 )
 
-// clientPreset gives the ACLs of --producer and --consumer in Kafka's kafka-acls, and
+// producerConsumerACLs gives the ACLs of --producer and --consumer in Kafka's kafka-acls, and
 // those of --transactions and --table.
-func (r *grantFlags) clientPreset() (acls []access.ACL, _ error) {
+func (r *grantFlags) producerConsumerACLs() (acls []access.ACL, _ error) {
 	switch {
 	case r.table && r.topics == nil:
 		return nil, usage.Errorf("--table needs --topic")
@@ -32,15 +32,15 @@ func (r *grantFlags) clientPreset() (acls []access.ACL, _ error) {
 		acls = append(acls, aclsFor(access.Topic, r.pattern(), r.topics, access.Read, access.Describe)...)
 	}
 	if r.table {
-		acls = append(acls, r.tablePreset()...)
+		acls = append(acls, r.tableWriterACLs()...)
 	}
 	return slices.Concat(acls, aclsFor(access.Group, r.pattern(), r.groups, access.Read),
 		aclsFor(access.TransactionalID, r.pattern(), r.txnIDs, access.Write, access.Describe)), nil
 }
 
-// tablePreset lets a table's writer read the topics and their schemas, see whether they are
+// tableWriterACLs lets a table's writer read the topics and their schemas, see whether they are
 // compacted, and show its position in their groups.
-func (r *grantFlags) tablePreset() []access.ACL {
+func (r *grantFlags) tableWriterACLs() []access.ACL {
 	acls := aclsFor(access.Topic, r.pattern(), r.topics, access.Read, access.Describe, access.DescribeConfigs)
 	for _, topic := range r.topics {
 		pattern := r.pattern()
@@ -52,9 +52,9 @@ func (r *grantFlags) tablePreset() []access.ACL {
 	return acls
 }
 
-// streamsPreset returns the ACLs for a Kafka Streams application. Internal topics and transactional ids match by a prefix that
+// kafkaStreamsACLs returns the ACLs for a Kafka Streams application. Internal topics and transactional ids match by a prefix that
 // ends in a hyphen, so that the application "pay" gets no rights on the topic "payroll".
-func (r *grantFlags) streamsPreset() []access.ACL {
+func (r *grantFlags) kafkaStreamsACLs() []access.ACL {
 	own := []string{r.streams + "-"}
 	return slices.Concat(
 		aclsFor(access.Topic, access.Prefixed, own, access.Read, access.Write, access.Create, access.Delete, access.DescribeConfigs),
@@ -65,8 +65,8 @@ func (r *grantFlags) streamsPreset() []access.ACL {
 	)
 }
 
-// connectPreset returns the ACLs for Kafka Connect workers and their connectors, including exactly-once sources.
-func (r *grantFlags) connectPreset() ([]access.ACL, error) {
+// kafkaConnectACLs returns the ACLs for Kafka Connect workers and their connectors, including exactly-once sources.
+func (r *grantFlags) kafkaConnectACLs() ([]access.ACL, error) {
 	switch {
 	case len(r.storage) < 3:
 		return nil, usage.Errorf("--connect needs --storage-topic three times: for config.storage.topic, offset.storage.topic and status.storage.topic")

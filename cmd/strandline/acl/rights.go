@@ -145,11 +145,11 @@ func (r *grantFlags) patterns() (acls []access.ACL, _ error) {
 	case application && (plainClient || r.resources() != nil || r.streams != "" && r.connect != ""):
 		return nil, usage.Errorf("--streams and --connect take no other preset, and name their topics with --input and --output-topic")
 	case r.streams != "":
-		return r.streamsPreset(), nil
+		return r.kafkaStreamsACLs(), nil
 	case r.connect != "":
-		return r.connectPreset()
+		return r.kafkaConnectACLs()
 	case plainClient:
-		return r.clientPreset()
+		return r.producerConsumerACLs()
 	case r.operations == nil || r.resources() == nil:
 		return nil, usage.Errorf("want a preset such as --producer, or --operation with --topic, --group, --transactional-id or --cluster")
 	}

@@ -25,7 +25,7 @@ commands before you run them.
 
   strandline acl suggest > grants.sh`
 
-func newSuggest(c *client.Flags) *cobra.Command {
+func newSuggestCommand(c *client.Flags) *cobra.Command {
 	return &cobra.Command{
 		Use: "suggest", Short: "Print the ACLs that denied requests would need", Long: suggestHelp, Args: usage.ExactArgs(0, "no argument"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -77,7 +77,7 @@ func suggestions(c *client.Flags, rights []authorizer.MissingRight) []suggestion
 	}
 	list := []suggestion{}
 	for _, a := range slices.DeleteFunc(ops.SortUnique(slices.Collect(maps.Keys(counts))), implied) {
-		list = append(list, suggestion{*ops.RowOf(&a), counts[a], commandFor(c, "grant", a), denies[a]})
+		list = append(list, suggestion{*ops.RowOf(&a), counts[a], aclCommandLine(c, "grant", a), denies[a]})
 	}
 	return list
 }

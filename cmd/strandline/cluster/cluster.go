@@ -56,10 +56,10 @@ func clusterStatus(ctx context.Context, c *client.Flags) (*report.Cluster, error
 	if c.Admin != "" {
 		get = c.GetFromAdmin
 	}
-	return statusFrom(ctx, c, get)
+	return fetchClusterStatusWith(ctx, c, get)
 }
 
-func statusFrom(ctx context.Context, c *client.Flags, get func(context.Context, string, any) error) (*report.Cluster, error) {
+func fetchClusterStatusWith(ctx context.Context, c *client.Flags, get func(context.Context, string, any) error) (*report.Cluster, error) {
 	var status report.Cluster
 	switch err := get(ctx, report.ClusterPath, &status); {
 	case errors.Is(err, client.ErrStatusUnsupported):
@@ -70,10 +70,10 @@ func statusFrom(ctx context.Context, c *client.Flags, get func(context.Context, 
 	return &status, nil
 }
 
-// confirmedStatus is clusterStatus for commands that change the cluster.
-func confirmedStatus(ctx context.Context, c *client.Flags) (*report.Cluster, error) {
+// controllerConfirmedStatus is clusterStatus for commands that change the cluster.
+func controllerConfirmedStatus(ctx context.Context, c *client.Flags) (*report.Cluster, error) {
 	// The change goes to the bootstrap server, so the status has to come from there.
-	s, err := statusFrom(ctx, c, c.GetStatus)
+	s, err := fetchClusterStatusWith(ctx, c, c.GetStatus)
 	if err == nil && !s.Quorum {
 		err = &client.KafkaError{Kafka: kerr.NotController, Sentence: "nothing was changed: " + noQuorumText(s)}
 	}

@@ -29,12 +29,12 @@ func newDrain(c *client.Flags) *cobra.Command {
 				return err
 			}
 			var node member
-			err := m.retryUntilController(cmd.Context(), func() (err error) {
+			err := m.retryWhileNoController(cmd.Context(), func() (err error) {
 				node, err = findMember(cmd.Context(), c, args[0], kerr.BrokerIDNotRegistered)
 				return err
 			})
-			if errors.Is(err, kerr.BrokerIDNotRegistered) && countReplicas(node.ID, node.status) > 0 { // `cluster forget --force` unregistered the node but left its replicas
-				node.Replicas, err = countReplicas(node.ID, node.status), nil
+			if errors.Is(err, kerr.BrokerIDNotRegistered) && countUnregisteredNodeReplicas(node.ID, node.status) > 0 { // `cluster forget --force` unregistered the node but left its replicas
+				node.Replicas, err = countUnregisteredNodeReplicas(node.ID, node.status), nil
 			}
 			if err != nil {
 				return err
@@ -74,8 +74,8 @@ func (m *moveCommand) drain(ctx context.Context, node report.Node) error {
 		return err
 	}
 	var status *report.Cluster
-	err = m.retryUntilController(ctx, func() (err error) {
-		if status, err = statusFrom(ctx, m.Flags, m.GetStatus); err == nil && !status.Quorum {
+	err = m.retryWhileNoController(ctx, func() (err error) {
+		if status, err = fetchClusterStatusWith(ctx, m.Flags, m.GetStatus); err == nil && !status.Quorum {
 			err = &client.KafkaError{Kafka: kerr.NotController, Sentence: "the end of the drain is not confirmed: " + noQuorumText(status)}
 		}
 		return err
@@ -85,7 +85,7 @@ func (m *moveCommand) drain(ctx context.Context, node report.Node) error {
 	}
 	// An unregistered node is not in the status, so it never shows as drained.
 	forgotten := !slices.ContainsFunc(status.Nodes, func(n report.Node) bool { return n.ID == node.ID })
-	if !asked(last) && (!forgotten || countReplicas(node.ID, status) > 0) {
+	if !asked(last) && (!forgotten || countUnregisteredNodeReplicas(node.ID, status) > 0) {
 		return fmt.Errorf("the drain of node %d was cancelled; keep its machine", node.ID)
 	}
 	text := fmt.Sprintf("Node %d is drained: it has no replicas and no vote. Its machine may go.", node.ID)
@@ -94,14 +94,14 @@ func (m *moveCommand) drain(ctx context.Context, node report.Node) error {
 		text += " Once the node has stopped, run:\n  " + m.Command(fmt.Sprint("cluster forget ", node.ID))
 	}
 	if result.Complete = true; node.Voter {
-		result.Voters = votersSetting(status)
+		result.Voters = quorumVotersConfigValue(status)
 		text += "\nThe voters have changed. Put this into the nodes' files, so that new nodes find them. It needs no restart:\n  controller.quorum.voters=" + result.Voters
 	}
 	return m.Print(result, text)
 }
 
-// countReplicas counts the replicas of a node that is not registered. None of them is in sync.
-func countReplicas(id cluster.BrokerID, s *report.Cluster) (n int) {
+// countUnregisteredNodeReplicas counts the replicas of a node that is not registered. None of them is in sync.
+func countUnregisteredNodeReplicas(id cluster.BrokerID, s *report.Cluster) (n int) {
 	for _, p := range s.Partitions {
 		if slices.Contains(p.Replicas, id) {
 			n++
@@ -119,7 +119,7 @@ func (m *moveCommand) replaceBootstrapServer(leaving report.Node, s *report.Clus
 	}
 }
 
-func votersSetting(s *report.Cluster) string {
+func quorumVotersConfigValue(s *report.Cluster) string {
 	var voters []string
 	for _, n := range s.Nodes {
 		if n.Voter {

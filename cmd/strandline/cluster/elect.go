@@ -70,7 +70,7 @@ func (f *electFlags) run(ctx context.Context, topics []string) error {
 	if err := f.checkTarget(ctx, topics); err != nil {
 		return err
 	}
-	status, err := confirmedStatus(ctx, f.Flags)
+	status, err := controllerConfirmedStatus(ctx, f.Flags)
 	if err != nil {
 		return err
 	}

@@ -57,7 +57,7 @@ func findMember(ctx context.Context, c *client.Flags, number string, missing *ke
 	if err != nil {
 		return m, usage.Errorf("%s: want a node id, as in 3", output.ShellQuote(number))
 	}
-	if m.status, err = confirmedStatus(ctx, c); err != nil {
+	if m.status, err = controllerConfirmedStatus(ctx, c); err != nil {
 		return m, err
 	}
 	m.ID = cluster.BrokerID(id)

@@ -64,9 +64,9 @@ func (m *moveCommand) readFlags(cmd *cobra.Command) error {
 	return err
 }
 
-// retryUntilController repeats try for up to --timeout while the cluster has no controller. A drain
+// retryWhileNoController repeats try for up to --timeout while the cluster has no controller. A drain
 // often follows the death of a node, and so meets an election.
-func (m *moveCommand) retryUntilController(ctx context.Context, try func() error) error {
+func (m *moveCommand) retryWhileNoController(ctx context.Context, try func() error) error {
 	for began := time.Now(); ; {
 		err := try()
 		passing := errors.Is(err, kerr.NotController) || errors.Is(err, kerr.BrokerNotAvailable)
@@ -77,7 +77,7 @@ func (m *moveCommand) retryUntilController(ctx context.Context, try func() error
 }
 
 func (m *moveCommand) requestAction(ctx context.Context, path string) error {
-	return m.retryUntilController(ctx, func() error {
+	return m.retryWhileNoController(ctx, func() error {
 		return m.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {
 			return conn.RequestAction(ctx, conn.SeedBrokers()[0], path+"?"+m.query.Encode(), new(struct{}))
 		})
@@ -85,7 +85,7 @@ func (m *moveCommand) requestAction(ctx context.Context, path string) error {
 }
 
 func (m *moveCommand) getStatus(ctx context.Context, path string, into any) error {
-	err := m.retryUntilController(ctx, func() error { return m.GetStatus(ctx, path, into) })
+	err := m.retryWhileNoController(ctx, func() error { return m.GetStatus(ctx, path, into) })
 	if errors.Is(err, client.ErrStatusUnsupported) {
 		return fmt.Errorf("%s cannot move replicas by itself: it is an older Strandline or another kind of broker", m.Bootstrap)
 	}

@@ -98,7 +98,7 @@ func printNodes(w io.Writer, s *report.Cluster) {
 			output.OrDash(output.SafeName(n.Rack)), output.OrDash(n.Host), n.Replicas, n.Leaders, output.OrDash(n.Admin), output.OrDash(n.Version))
 		notes += placementNotes(n)
 	}
-	for _, note := range slices.Concat(ops.NotesOf(s.Nodes), storeNote(s.Nodes)) {
+	for _, note := range slices.Concat(ops.NotesOf(s.Nodes), objectStoreErrorNotes(s.Nodes)) {
 		notes += note.String() + "\n"
 	}
 	if notes != "" {
@@ -156,9 +156,9 @@ func printSurvivingReplicas(w io.Writer, offline []report.Partition) {
 	}
 }
 
-// storeNote names the brokers that cannot use the store, with the first one's error. Their
+// objectStoreErrorNotes names the brokers that cannot use the store, with the first one's error. Their
 // errors differ in the request that failed, even where the cause is the same.
-func storeNote(nodes []report.Node) (all ops.Notes) {
+func objectStoreErrorNotes(nodes []report.Node) (all ops.Notes) {
 	text := ""
 	for _, n := range nodes {
 		if n.StoreError != "" && n.StoreError != n.Recovery {

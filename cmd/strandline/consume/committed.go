@@ -12,9 +12,9 @@ import (
 	"strandline/admin/output"
 )
 
-// trimAborted shortens each span so that it does not end with aborted records. The client library skips those silently, and an
+// trimTrailingAbortedRecords shortens each span so that it does not end with aborted records. The client library skips those silently, and an
 // open transaction can hide their abort marker, so a bounded read would never reach the span's end.
-func (f *consumeFlags) trimAborted(ctx context.Context, topic string, spans map[int32]offsetSpan) error {
+func (f *consumeFlags) trimTrailingAbortedRecords(ctx context.Context, topic string, spans map[int32]offsetSpan) error {
 	if f.isolation != client.ReadCommitted || !f.exitAtEnd && f.last == 0 {
 		return nil
 	}
@@ -30,7 +30,7 @@ func (f *consumeFlags) trimAborted(ctx context.Context, topic string, spans map[
 				continue // no transaction is open
 			}
 			held = append(held, p)
-			if s.end, err = visibleEnd(ctx, conn, topics[topic], p, s); err != nil {
+			if s.end, err = findReadCommittedEndOffset(ctx, conn, topics[topic], p, s); err != nil {
 				return client.TopicError(topic, err)
 			}
 			spans[p] = s
@@ -42,9 +42,9 @@ func (f *consumeFlags) trimAborted(ctx context.Context, topic string, spans map[
 	})
 }
 
-// visibleEnd returns the offset after the span's last marker or committed record. It
+// findReadCommittedEndOffset returns the offset after the span's last marker or committed record. It
 // reads growing windows backwards.
-func visibleEnd(ctx context.Context, conn *client.Connection, t kadm.TopicDetail, partition int32, s offsetSpan) (int64, error) {
+func findReadCommittedEndOffset(ctx context.Context, conn *client.Connection, t kadm.TopicDetail, partition int32, s offsetSpan) (int64, error) {
 	for size := int64(1); s.from < s.end; size *= 4 {
 		from := max(s.from, s.end-size)
 		end := from

@@ -89,10 +89,10 @@ func Command(c *client.Flags) *cobra.Command {
 			}
 			ctx := cmd.Context()
 			if f.share != "" {
-				return f.finishDecoding(ctx, f.runShare(ctx, args[0], cmd.Flags().Changed("offset")))
+				return f.finishDecoding(ctx, f.consumeInShareGroup(ctx, args[0], cmd.Flags().Changed("offset")))
 			}
 			if f.group != "" {
-				return f.finishDecoding(ctx, f.explainShareGroup(ctx, f.runGroup(ctx, args[0])))
+				return f.finishDecoding(ctx, f.explainShareGroup(ctx, f.consumeInConsumerGroup(ctx, args[0])))
 			}
 			return f.finishDecoding(ctx, f.run(ctx, args[0]))
 		},
@@ -123,7 +123,7 @@ func Command(c *client.Flags) *cobra.Command {
 // parse validates the flags. given reports whether a flag is on the command line.
 func (f *consumeFlags) parse(given func(flag string) bool) (err error) {
 	f.isolation = strings.ToLower(f.isolation)
-	if err := f.parseShare(given); err != nil {
+	if err := f.validateShareGroupFlags(given); err != nil {
 		return err
 	}
 	switch {
@@ -159,10 +159,10 @@ func (f *consumeFlags) run(ctx context.Context, topic string) error {
 		return err
 	})
 	if err == nil {
-		err = f.trimAborted(ctx, topic, spans)
+		err = f.trimTrailingAbortedRecords(ctx, topic, spans)
 	}
 	if err == nil && f.last > 0 {
-		spans, err = lastSpans(spans, f.last, func(windows map[int32]offsetSpan, take func([]*kgo.Record) error) error {
+		spans, err = spansOfNewestRecords(spans, f.last, func(windows map[int32]offsetSpan, take func([]*kgo.Record) error) error {
 			return cmp.Or(f.readSpans(ctx, topic, windows, true, take), ctx.Err())
 		})
 	}
@@ -223,7 +223,7 @@ func (f *consumeFlags) readSpans(ctx context.Context, topic string, spans map[in
 		if err := c.deliver(fetches, func() error { return take(records) }); err != nil {
 			return err
 		}
-		dropFinished(fetches, open)
+		removeFinishedPartitions(fetches, open)
 	}
 	return nil
 }
@@ -287,9 +287,9 @@ func (f *consumeFlags) stalledReadError(open map[int32]int64) error {
 	return client.KafkaErrorf(kerr.RequestTimedOut, "partition %d has records below offset %d, but none came within %s; check `strandline tier status` and the broker's log, or raise --timeout", first, open[first], f.Timeout)
 }
 
-// dropFinished removes the partitions that have reached their end from open.
+// removeFinishedPartitions removes the partitions that have reached their end from open.
 // Control records count, because a log may end with a transaction marker.
-func dropFinished(fetches kgo.Fetches, open map[int32]int64) {
+func removeFinishedPartitions(fetches kgo.Fetches, open map[int32]int64) {
 	fetches.EachPartition(func(p kgo.FetchTopicPartition) {
 		if n := len(p.Records); n > 0 && p.Records[n-1].Offset+1 >= open[p.Partition] {
 			delete(open, p.Partition)

@@ -43,13 +43,13 @@ func (f *consumeFlags) decodeForDisplay(ctx context.Context, r *kgo.Record) (s o
 		return ops.DisplayRecord{Record: r}, nil
 	}
 	s.Record = new(*r)
-	if s.KeyDecoding, err = f.decodePart(ctx, r, "key", &s.Key); err == nil {
-		s.ValueDecoding, err = f.decodePart(ctx, r, "value", &s.Value)
+	if s.KeyDecoding, err = f.decodeKeyOrValue(ctx, r, "key", &s.Key); err == nil {
+		s.ValueDecoding, err = f.decodeKeyOrValue(ctx, r, "value", &s.Value)
 	}
 	return s, err
 }
 
-func (f *consumeFlags) decodePart(ctx context.Context, r *kgo.Record, name string, data *[]byte) (p ops.DecodeStatus, _ error) {
+func (f *consumeFlags) decodeKeyOrValue(ctx context.Context, r *kgo.Record, name string, data *[]byte) (p ops.DecodeStatus, _ error) {
 	if *data == nil {
 		return p, nil
 	}

@@ -58,9 +58,9 @@ type groupReader struct {
 	next map[int32]kgo.EpochOffset
 }
 
-// runGroup reads as a member of --group.
-func (f *consumeFlags) runGroup(ctx context.Context, topic string) error {
-	from, open, err := f.groupEnds(ctx, topic)
+// consumeInConsumerGroup reads as a member of --group.
+func (f *consumeFlags) consumeInConsumerGroup(ctx context.Context, topic string) error {
+	from, open, err := f.unreadGroupOffsetRanges(ctx, topic)
 	if err != nil || f.exitAtEnd && len(open) == 0 {
 		return err
 	}
@@ -125,8 +125,8 @@ func (f *consumeFlags) readThenLeaveGroup(ctx context.Context, cl *consumer, rea
 	return err
 }
 
-// groupEnds returns the next offset and the end offset of each partition that has unread records.
-func (f *consumeFlags) groupEnds(ctx context.Context, topic string) (from, open map[int32]int64, err error) {
+// unreadGroupOffsetRanges returns the next offset and the end offset of each partition that has unread records.
+func (f *consumeFlags) unreadGroupOffsetRanges(ctx context.Context, topic string) (from, open map[int32]int64, err error) {
 	unread := map[int32]offsetSpan{}
 	err = f.WithGroupCoordinator(ctx, f.group, func(ctx context.Context, conn *client.Connection) error {
 		adm := conn.Admin()
@@ -162,7 +162,7 @@ func (f *consumeFlags) groupEnds(ctx context.Context, topic string) (from, open 
 		return nil
 	})
 	if err == nil {
-		err = f.trimAborted(ctx, topic, unread)
+		err = f.trimTrailingAbortedRecords(ctx, topic, unread)
 	}
 	from, open = map[int32]int64{}, map[int32]int64{}
 	for p, s := range unread {
@@ -295,7 +295,7 @@ func (g *groupReader) print(ctx context.Context, fetches kgo.Fetches) error {
 		if !r.Attrs.IsControl() {
 			shown, err := g.decodeForDisplay(ctx, r)
 			if err != nil {
-				return g.stopEarly(ctx, err)
+				return g.commitPrintedAndFail(ctx, err)
 			}
 			if err := g.printRecord(g.out, shown); err != nil {
 				return fmt.Errorf("writing standard output: %w", err)
@@ -310,8 +310,8 @@ func (g *groupReader) print(ctx context.Context, fetches kgo.Fetches) error {
 	return nil
 }
 
-// stopEarly commits the records that were printed before cause, and returns cause.
-func (g *groupReader) stopEarly(ctx context.Context, cause error) error {
+// commitPrintedAndFail commits the records that were printed before cause, and returns cause.
+func (g *groupReader) commitPrintedAndFail(ctx context.Context, cause error) error {
 	if err := g.out.Flush(); err != nil {
 		return fmt.Errorf("writing standard output: %w", err)
 	}
@@ -374,7 +374,7 @@ func isTransient(err error) bool {
 // atEnd reports whether the group has read each partition up to the end that it
 // had at the start.
 func (g *groupReader) atEnd(ctx context.Context, fetches kgo.Fetches) (bool, error) {
-	if dropFinished(fetches, g.open); len(g.open) == 0 {
+	if removeFinishedPartitions(fetches, g.open); len(g.open) == 0 {
 		return true, nil
 	}
 	if len(fetches.Records()) > 0 {

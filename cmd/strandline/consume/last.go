@@ -14,10 +14,10 @@ type recordPosition struct {
 	offset, millis int64
 }
 
-// lastSpans narrows whole logs to the spans that hold their newest n records.
+// spansOfNewestRecords narrows whole logs to the spans that hold their newest n records.
 // Compaction leaves gaps between offsets, so the function reads growing windows
 // backwards until each partition has yielded n records or has no more.
-func lastSpans(logs map[int32]offsetSpan, n int64, read func(windows map[int32]offsetSpan, take func([]*kgo.Record) error) error) (map[int32]offsetSpan, error) {
+func spansOfNewestRecords(logs map[int32]offsetSpan, n int64, read func(windows map[int32]offsetSpan, take func([]*kgo.Record) error) error) (map[int32]offsetSpan, error) {
 	var marks []recordPosition
 	found, scanned, spans := map[int32]int64{}, map[int32]int64{}, map[int32]offsetSpan{}
 	for {

@@ -31,8 +31,8 @@ const (
 	writeGrace = time.Second
 )
 
-// parseShare refuses the flags that a share group has no use for.
-func (f *consumeFlags) parseShare(given func(flag string) bool) error {
+// validateShareGroupFlags refuses the flags that a share group has no use for.
+func (f *consumeFlags) validateShareGroupFlags(given func(flag string) bool) error {
 	switch {
 	case given("share") && f.share == "", given("exec") && f.exec == "":
 		return usage.Errorf("--share and --exec want a value that is not empty")
@@ -63,8 +63,8 @@ type shareWorker struct {
 	refused atomic.Pointer[error] // an acknowledgement's error, since the last flush
 }
 
-// runShare works as a member of --share. chosen says that --offset is on the command line.
-func (f *consumeFlags) runShare(ctx context.Context, topic string, chosen bool) error {
+// consumeInShareGroup works as a member of --share. chosen says that --offset is on the command line.
+func (f *consumeFlags) consumeInShareGroup(ctx context.Context, topic string, chosen bool) error {
 	var spans map[int32]offsetSpan
 	err := f.WithGroupCoordinator(ctx, f.share, func(ctx context.Context, conn *client.Connection) (err error) {
 		if spans, err = f.spans(ctx, conn.Admin(), topic); err != nil {

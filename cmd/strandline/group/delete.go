@@ -122,7 +122,7 @@ func (f *groupDeleteOffsetsFlags) run(ctx context.Context, group string) error {
 		}
 		var answers kadm.DeleteOffsetsResponses
 		if share {
-			answers, err = deleteQueues(ctx, adm, group, set)
+			answers, err = deleteShareGroupOffsets(ctx, adm, group, set)
 		} else {
 			answers, err = adm.DeleteOffsets(ctx, group, set)
 		}

@@ -103,7 +103,7 @@ func (f *groupDescribeFlags) describeNamed(ctx context.Context, names []string) 
 // describeAll describes all groups. A group that is listed but cannot be described
 // keeps what the list says of it, with the reason.
 func (f *groupDescribeFlags) describeAll(ctx context.Context, _ []string) (groups []ops.Group, failed, err error) {
-	groups, failed = listAndComplete(ctx, f.Flags, nil, nil, func(ctx context.Context, conn *client.Connection, listed []ops.Group) []ops.Group {
+	groups, failed = listGroupsWithDetails(ctx, f.Flags, nil, nil, func(ctx context.Context, conn *client.Connection, listed []ops.Group) []ops.Group {
 		listed = ops.WithMembers(ctx, conn, lagStepTimeout(f.Flags), listed)
 		if f.needsLag(listed) {
 			_ = ops.AddLag(ctx, conn, lagStepTimeout(f.Flags), listed) // errors are also recorded in each group
@@ -154,7 +154,7 @@ func printOffsets(w *tabwriter.Writer, d ops.Group) {
 	fmt.Fprintf(w, "total lag\t%s\n", d.LagText())
 	if d.IsShare() {
 		printQueueTotals(w, d)
-		printQueues(w, d)
+		printSharePartitions(w, d)
 		return
 	}
 	if len(d.Offsets) == 0 {
@@ -181,7 +181,7 @@ func printMembers(w *tabwriter.Writer, d ops.Group) {
 		return
 	}
 	if d.IsShare() {
-		printWorkers(w, d)
+		printShareGroupMembers(w, d)
 		return
 	}
 	fmt.Fprintln(w, "\nmember\tinstance\tclient\thost\tepoch\tassignment\ttarget")

@@ -67,7 +67,7 @@ func (f *groupListFlags) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	groups, failed := listAndComplete(ctx, f.Flags, types, states, func(ctx context.Context, conn *client.Connection, listed []ops.Group) []ops.Group {
+	groups, failed := listGroupsWithDetails(ctx, f.Flags, types, states, func(ctx context.Context, conn *client.Connection, listed []ops.Group) []ops.Group {
 		_ = ops.AddLag(ctx, conn, lagStepTimeout(f.Flags), listed) // errors are also recorded in each group
 		return listed
 	})
@@ -120,9 +120,9 @@ func (f *groupListFlags) print(rows []listedGroup) error {
 	return err
 }
 
-// listAndComplete lists the groups and returns what complete makes of them. It waits for a
+// listGroupsWithDetails lists the groups and returns what complete makes of them. It waits for a
 // failover of a coordinator. If that fails, it returns the other groups with the error.
-func listAndComplete(ctx context.Context, c *client.Flags, types, states []string, complete func(context.Context, *client.Connection, []ops.Group) []ops.Group) (groups []ops.Group, err error) {
+func listGroupsWithDetails(ctx context.Context, c *client.Flags, types, states []string, complete func(context.Context, *client.Connection, []ops.Group) []ops.Group) (groups []ops.Group, err error) {
 	var gap error
 	err = c.WithGroupCoordinator(ctx, "", func(ctx context.Context, conn *client.Connection) error {
 		listed, leaderless, err := ops.ListGroups(ctx, conn, types, states)

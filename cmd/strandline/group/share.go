@@ -53,7 +53,7 @@ func ageText(ms *int64) string {
 	return units.Millis(max(*ms-*ms%1000, 1000))
 }
 
-func printQueues(w io.Writer, d ops.Group) {
+func printSharePartitions(w io.Writer, d ops.Group) {
 	if len(d.Offsets) == 0 {
 		fmt.Fprintln(w, "\nno partition has a start offset, and nothing is assigned")
 		return
@@ -74,15 +74,15 @@ func printQueues(w io.Writer, d ops.Group) {
 	}
 }
 
-func printWorkers(w io.Writer, d ops.Group) {
+func printShareGroupMembers(w io.Writer, d ops.Group) {
 	fmt.Fprintln(w, "\nmember\tclient\thost\theld\tassignment")
 	for _, m := range d.Members {
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", output.SafeName(m.MemberID), textOf(&m.ClientID), m.Host, d.RecordsHeldBy(m.MemberID), assignmentText(m.Assignment))
 	}
 }
 
-// deleteQueues removes the queues of whole topics, and answers as OffsetDelete does.
-func deleteQueues(ctx context.Context, adm *kadm.Client, group string, set kadm.TopicsSet) (kadm.DeleteOffsetsResponses, error) {
+// deleteShareGroupOffsets removes the queues of whole topics, and answers as OffsetDelete does.
+func deleteShareGroupOffsets(ctx context.Context, adm *kadm.Client, group string, set kadm.TopicsSet) (kadm.DeleteOffsetsResponses, error) {
 	topics, err := adm.DeleteShareGroupOffsets(ctx, group, set.Topics()...)
 	answers := kadm.DeleteOffsetsResponses{}
 	for topic, refusal := range topics {

@@ -121,7 +121,7 @@ func (p *produceFlags) run(ctx context.Context, topic string, in *os.File) (err 
 	inputEnded := false
 	defer func() {
 		if err != nil && p.sent.Load() > 0 {
-			p.Notef("%s", p.resumePoint(inputEnded))
+			p.Notef("%s", p.describeStoredInput(inputEnded))
 		}
 		p.summarize()
 	}()
@@ -242,8 +242,8 @@ func (p *produceFlags) warnOfFullDisk(ctx context.Context, conn *client.Connecti
 	}
 }
 
-// resumePoint says how much of the input a failed run has stored.
-func (p *produceFlags) resumePoint(inputEnded bool) string {
+// describeStoredInput says how much of the input a failed run has stored.
+func (p *produceFlags) describeStoredInput(inputEnded bool) string {
 	switch n := p.unacked.firstLineNumber(); {
 	case n == 1:
 		return "line 1 was not acknowledged; later lines may be stored"

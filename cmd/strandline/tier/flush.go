@@ -33,7 +33,7 @@ func newTierFlush(c *client.Flags) *cobra.Command {
 			"nothing are only named. --timeout bounds a wait without progress.",
 		Example: "  strandline tier flush\n  strandline tier flush orders",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			flushed, err := followFlush(cmd.Context(), c, args)
+			flushed, err := pollFlushUntilDone(cmd.Context(), c, args)
 			if err != nil {
 				return err
 			}
@@ -48,8 +48,8 @@ func newTierFlush(c *client.Flags) *cobra.Command {
 	}
 }
 
-// followFlush polls a flush until it has ended. If the broker restarts, the flush begins again.
-func followFlush(ctx context.Context, c *client.Flags, topic []string) (last backup.FlushProgress, _ error) {
+// pollFlushUntilDone polls a flush until it has ended. If the broker restarts, the flush begins again.
+func pollFlushUntilDone(ctx context.Context, c *client.Flags, topic []string) (last backup.FlushProgress, _ error) {
 	path := backup.FlushPath + "?" + url.Values{"run": {cluster.NewUUID().String()}, "topic": topic}.Encode()
 	bar := progress.Start(os.Stderr, "partition", 0)
 	defer bar.Stop()

@@ -78,7 +78,7 @@ func requestActionOnSeed(ctx context.Context, c *client.Flags, path string, into
 }
 
 func tierRecover(ctx context.Context, c *client.Flags, r recovery.Request) error {
-	run, err := followRecovery(ctx, c, r)
+	run, err := pollRecoveryUntilDone(ctx, c, r)
 	if err != nil {
 		return err
 	}
@@ -101,9 +101,9 @@ func tierRecover(ctx context.Context, c *client.Flags, r recovery.Request) error
 	return err
 }
 
-// followRecovery polls a recovery run until it has ended. If the broker restarts, the next
+// pollRecoveryUntilDone polls a recovery run until it has ended. If the broker restarts, the next
 // request continues the run.
-func followRecovery(ctx context.Context, c *client.Flags, r recovery.Request) (last recovery.Progress, _ error) {
+func pollRecoveryUntilDone(ctx context.Context, c *client.Flags, r recovery.Request) (last recovery.Progress, _ error) {
 	query := "?" + r.Query(cluster.NewUUID().String()).Encode()
 	ask := func(into any) error {
 		if r.Execute {
@@ -140,11 +140,11 @@ func explainLostConnection(c *client.Flags, r recovery.Request, err error) error
 	if !r.Execute || !errors.As(err, new(*kgo.ErrFirstReadEOF)) {
 		return err
 	}
-	return fmt.Errorf("the broker closed the connection, and may have stopped; once it answers, continue with `%s`", executeCommandLine(c, r))
+	return fmt.Errorf("the broker closed the connection, and may have stopped; once it answers, continue with `%s`", recoverCommandLine(c, r))
 }
 
-// executeCommandLine returns the `tier recover` command line that executes r.
-func executeCommandLine(c *client.Flags, r recovery.Request) string {
+// recoverCommandLine returns the `tier recover` command line that executes r.
+func recoverCommandLine(c *client.Flags, r recovery.Request) string {
 	words := []string{"tier recover"}
 	for _, name := range r.Names {
 		words = append(words, "--topic", output.ShellQuote(name))
@@ -212,5 +212,5 @@ func nextStepsText(c *client.Flags, r recovery.Request, p *recovery.Plan) string
 	r.AcceptLoss = len(p.Lost) > 0
 	return "Records that were never uploaded do not return. Partitions may end at different moments, so a transaction\n" +
 		"may return in part, and a group may have passed input whose output is gone. The last deletions may be undone.\n" +
-		"Nothing was changed. To carry this plan out, run:\n  " + executeCommandLine(c, r)
+		"Nothing was changed. To carry this plan out, run:\n  " + recoverCommandLine(c, r)
 }

@@ -113,7 +113,7 @@ func tierStatus(ctx context.Context, c *client.Flags, args []string, prices conf
 	} else {
 		fmt.Fprintf(w, "\n%s\n", ops.WhyNoCost(status.Store.URL))
 	}
-	printZones(w, status.Zones)
+	printCrossZoneTraffic(w, status.Zones)
 	return w.Flush()
 }
 

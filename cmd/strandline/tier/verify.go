@@ -49,7 +49,7 @@ func newTierVerify(c *client.Flags) *cobra.Command {
 }
 
 func tierVerify(ctx context.Context, c *client.Flags, query url.Values) error {
-	r, err := followVerification(ctx, c, query)
+	r, err := pollVerificationUntilDone(ctx, c, query)
 	if err != nil && len(r.Bad) == 0 {
 		return err
 	}
@@ -71,8 +71,8 @@ func tierVerify(ctx context.Context, c *client.Flags, query url.Values) error {
 	return err
 }
 
-// followVerification polls a `tier verify` run until it has ended. It returns the findings so far with an error too.
-func followVerification(ctx context.Context, c *client.Flags, query url.Values) (verify.Report, error) {
+// pollVerificationUntilDone polls a `tier verify` run until it has ended. It returns the findings so far with an error too.
+func pollVerificationUntilDone(ctx context.Context, c *client.Flags, query url.Values) (verify.Report, error) {
 	bar := progress.Start(os.Stderr, "object", 0)
 	defer bar.Stop()
 	var last verify.Progress

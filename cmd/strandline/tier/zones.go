@@ -17,7 +17,7 @@ const NoZonesText = "traffic between zones is not counted: that needs brokers wi
 // zoneTopicsMax is how many topics the table of cross-zone traffic lists.
 const zoneTopicsMax = 20
 
-func printZones(w io.Writer, z *report.Zones) {
+func printCrossZoneTraffic(w io.Writer, z *report.Zones) {
 	if z == nil {
 		fmt.Fprintf(w, "\n%s\n", NoZonesText)
 		return

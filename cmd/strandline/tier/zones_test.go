@@ -25,7 +25,7 @@ func TestTrafficBetweenZonesInWords(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, string(response), `"later":1,"zones":{"dollarsPerMonth":3,`)
 	var text strings.Builder
-	printZones(&text, status.Zones)
+	printCrossZoneTraffic(&text, status.Zones)
 	for _, want := range []string{
 		"at least $3.00 a month", "lack broker 2", "Broker 3 failed to write a bundle", "$3.00 to $6.00\tis set", "the store did not take their bundles",
 		`"a\x1b[2J\n\tb"` + "\t10.0.0.9", "up to $3.00", `"slow\n"` + "\t10.0.0.8", "batch.size=",

@@ -145,7 +145,9 @@ type replicationChange struct {
 	room            placement.Capacity
 }
 
-func (r *replicationChange) covers(p *partitionAssignment) bool { return r.all || p.topic == r.name }
+func (r *replicationChange) appliesToPartition(p *partitionAssignment) bool {
+	return r.all || p.topic == r.name
+}
 
 // hasWantedFactor reports whether p needs no change. --all never shrinks an internal topic.
 func (r *replicationChange) hasWantedFactor(p *partitionAssignment) bool {
@@ -160,7 +162,7 @@ func (f *topicFlags) alterReplication(ctx context.Context, name string, rate int
 	}
 	if !f.noWait {
 		if err = r.awaitReplicas(ctx); err == nil {
-			r.moveLeaders(ctx)
+			r.electPreferredLeaders(ctx)
 		}
 	}
 	topics, printing := r.report()
@@ -175,7 +177,9 @@ func (r *replicationChange) start(ctx context.Context, conn *client.Connection) 
 	if r.last, err = readLayout(ctx, conn); err != nil {
 		return err
 	}
-	if slices.ContainsFunc(r.last.partitions, func(p *partitionAssignment) bool { return r.covers(p) && len(p.replicas) < int(r.replication) }) {
+	if slices.ContainsFunc(r.last.partitions, func(p *partitionAssignment) bool {
+		return r.appliesToPartition(p) && len(p.replicas) < int(r.replication)
+	}) {
 		r.excludedBrokers, r.room = readBrokerCapacity(ctx, conn)
 	}
 	change, err := r.plan()
@@ -184,8 +188,8 @@ func (r *replicationChange) start(ctx context.Context, conn *client.Connection) 
 	}
 	if r.rate != "" {
 		topics := r.topicsToCopy(change)
-		defer func() { err = cmp.Or(err, dropUnusedRate(ctx, conn, topics)) }()
-		if err := setRate(ctx, conn, topics, r.bytesPerSecond); err != nil {
+		defer func() { err = cmp.Or(err, clearMoveRateOfIdleTopics(ctx, conn, topics)) }()
+		if err := setReassignmentRate(ctx, conn, topics, r.bytesPerSecond); err != nil {
 			return err
 		}
 	}
@@ -235,14 +239,14 @@ func readBrokerCapacity(ctx context.Context, conn *client.Connection) (closed []
 
 // plan returns the partitions to change, with their new replicas.
 func (r *replicationChange) plan() (change []*partitionAssignment, err error) {
-	if !r.all && !slices.ContainsFunc(r.last.partitions, r.covers) {
+	if !r.all && !slices.ContainsFunc(r.last.partitions, r.appliesToPartition) {
 		return nil, client.TopicError(r.name, kerr.UnknownTopicOrPartition)
 	}
 	r.failed = output.Failures{}
 	factor := int(r.replication)
 	for _, p := range r.last.partitions {
 		switch {
-		case !r.covers(p):
+		case !r.appliesToPartition(p):
 		case r.hasWantedFactor(p):
 			if p.moving {
 				r.moved[partitionName{p.topic, p.partition}] = true
@@ -276,8 +280,8 @@ func (r *replicationChange) tooFewBrokersError(p *partitionAssignment) error {
 		"%d replicas need as many brokers, and the brokers %v are drained or cordoned; see `strandline cluster status`", r.replication, r.excludedBrokers)}
 }
 
-// moveLeaders hands the changed partitions to their preferred leaders.
-func (r *replicationChange) moveLeaders(ctx context.Context) {
+// electPreferredLeaders hands the changed partitions to their preferred leaders.
+func (r *replicationChange) electPreferredLeaders(ctx context.Context) {
 	set := kadm.TopicsSet{}
 	for _, p := range r.last.partitions {
 		if r.moved[partitionName{p.topic, p.partition}] && p.leader != p.replicas[0] {
@@ -310,7 +314,7 @@ type replicationResult struct {
 func (r *replicationChange) report() ([]string, error) {
 	topics := map[string]replicationResult{}
 	for _, p := range r.last.partitions {
-		if !r.covers(p) {
+		if !r.appliesToPartition(p) {
 			continue
 		}
 		t := topics[p.topic]

@@ -27,9 +27,9 @@ func (r *replicationChange) topicsToCopy(change []*partitionAssignment) (topics 
 	return slices.Compact(topics)
 }
 
-// setRate sets the rate of the topics' reassignments, or deletes it with 0. The
+// setReassignmentRate sets the rate of the topics' reassignments, or deletes it with 0. The
 // controller deletes it when they end, so an interrupted command leaves no throttle.
-func setRate(ctx context.Context, conn *client.Connection, topics []string, rate int64) error {
+func setReassignmentRate(ctx context.Context, conn *client.Connection, topics []string, rate int64) error {
 	if len(topics) == 0 {
 		return nil
 	}
@@ -49,8 +49,8 @@ func setRate(ctx context.Context, conn *client.Connection, topics []string, rate
 	return err
 }
 
-// dropUnusedRate removes the reassignment throttle from topics with no running reassignment, as after a rejected request.
-func dropUnusedRate(ctx context.Context, conn *client.Connection, topics []string) error {
+// clearMoveRateOfIdleTopics removes the reassignment throttle from topics with no running reassignment, as after a rejected request.
+func clearMoveRateOfIdleTopics(ctx context.Context, conn *client.Connection, topics []string) error {
 	now, err := readLayout(ctx, conn)
 	if err != nil {
 		return err
@@ -59,5 +59,5 @@ func dropUnusedRate(ctx context.Context, conn *client.Connection, topics []strin
 	for _, p := range now.partitions {
 		moving[p.topic] = moving[p.topic] || p.moving
 	}
-	return setRate(ctx, conn, slices.DeleteFunc(topics, func(t string) bool { return moving[t] }), 0)
+	return setReassignmentRate(ctx, conn, slices.DeleteFunc(topics, func(t string) bool { return moving[t] }), 0)
 }

@@ -60,7 +60,9 @@ func (r *replicationChange) awaitReplicas(ctx context.Context) error {
 // pending returns the partitions that are assigned the wanted replicas, but are not fully in sync.
 // That includes a partition that this run had no need to change.
 func (r *replicationChange) pending() []*partitionAssignment {
-	return slices.DeleteFunc(slices.Clone(r.last.partitions), func(p *partitionAssignment) bool { return !r.covers(p) || !r.hasWantedFactor(p) || p.complete() })
+	return slices.DeleteFunc(slices.Clone(r.last.partitions), func(p *partitionAssignment) bool {
+		return !r.appliesToPartition(p) || !r.hasWantedFactor(p) || p.complete()
+	})
 }
 
 // pendingReason names one reason why partitions are pending, as the end of a sentence.
@@ -81,12 +83,12 @@ func (r *replicationChange) pendingReason(pending []*partitionAssignment) (why s
 
 // checkOutcome fails if another client has undone the change during the wait.
 func (r *replicationChange) checkOutcome() error {
-	if !r.all && !slices.ContainsFunc(r.last.partitions, r.covers) {
+	if !r.all && !slices.ContainsFunc(r.last.partitions, r.appliesToPartition) {
 		return client.TopicError(r.name, kerr.UnknownTopicOrPartition)
 	}
 	refused := r.failed.Err() != nil // refused partitions also have the wrong factor, but are already reported
 	for _, p := range r.last.partitions {
-		if r.covers(p) && !r.hasWantedFactor(p) && (!refused || r.moved[partitionName{p.topic, p.partition}]) {
+		if r.appliesToPartition(p) && !r.hasWantedFactor(p) && (!refused || r.moved[partitionName{p.topic, p.partition}]) {
 			r.failed.Add(p.topic, p.partition, fmt.Errorf("another change has left it with %s; run the command again", output.Pluralize(int64(len(p.replicas)), "replica")))
 		}
 	}

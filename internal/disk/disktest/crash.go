@@ -112,7 +112,7 @@ func (c *Crash) Clone(rng *rand.Rand) *Crash {
 	default:
 		keep = rng.Float64()
 	}
-	after := durableView{}
+	after := entriesAfterCrash{}
 	for _, ch := range c.mu.pending {
 		if rng.Float64() < keep && after.allows(ch) {
 			after.apply(ch)
@@ -167,10 +167,10 @@ func copyWithUnsynced(n *node, seen map[*node]*node) *node {
 	return m
 }
 
-// durableView is the durable folder entries with some pending changes on top.
-type durableView map[*node]map[string]*node
+// entriesAfterCrash is the durable folder entries with some pending changes on top.
+type entriesAfterCrash map[*node]map[string]*node
 
-func (v durableView) lookup(dir *node, name string) *node {
+func (v entriesAfterCrash) lookup(dir *node, name string) *node {
 	if m, ok := v[dir]; ok {
 		if n, ok := m[name]; ok {
 			return n
@@ -179,7 +179,7 @@ func (v durableView) lookup(dir *node, name string) *node {
 	return dir.durableEntries[name]
 }
 
-func (v durableView) allows(ch dirChange) bool {
+func (v entriesAfterCrash) allows(ch dirChange) bool {
 	for _, e := range ch {
 		if v.lookup(e.dir, e.name) != e.from {
 			return false
@@ -188,7 +188,7 @@ func (v durableView) allows(ch dirChange) bool {
 	return true
 }
 
-func (v durableView) apply(ch dirChange) {
+func (v entriesAfterCrash) apply(ch dirChange) {
 	for _, e := range ch {
 		if v[e.dir] == nil {
 			v[e.dir] = map[string]*node{}
@@ -197,7 +197,7 @@ func (v durableView) apply(ch dirChange) {
 	}
 }
 
-func (v durableView) entries(dir *node) map[string]*node {
+func (v entriesAfterCrash) entries(dir *node) map[string]*node {
 	out := map[string]*node{}
 	for name, n := range dir.durableEntries {
 		out[name] = n
@@ -564,8 +564,8 @@ func (l *crashLock) Close() error {
 	return err
 }
 
-// crashCapacity is the disk size that Usage reports.
-const crashCapacity = 1 << 40
+// simulatedDiskBytes is the disk size that Usage reports.
+const simulatedDiskBytes = 1 << 40
 
 func (c *Crash) Usage(dir string) (disk.Usage, error) {
 	c.mu.Lock()
@@ -590,6 +590,6 @@ func (c *Crash) Usage(dir string) (disk.Usage, error) {
 		}
 	}
 	walk(c.mu.root)
-	c.mu.usage = disk.Usage{FreeBytes: crashCapacity - used, TotalBytes: crashCapacity}
+	c.mu.usage = disk.Usage{FreeBytes: simulatedDiskBytes - used, TotalBytes: simulatedDiskBytes}
 	return c.mu.usage, nil
 }

@@ -15,8 +15,8 @@ import (
 
 const (
 	headerBytes = 12
-	// keptBytesMax bounds the buffers that a stream keeps.
-	keptBytesMax = 64 << 10
+	// reusedBufferBytesMax bounds the buffers that a stream keeps.
+	reusedBufferBytesMax = 64 << 10
 )
 
 // stream is one end of a connection. Frames that are queued during a write are batched into the
@@ -62,7 +62,7 @@ func (s *stream) write(c net.Conn) {
 			return
 		}
 		s.mu.Lock()
-		frames, s.out = s.out, recycle(frames)
+		frames, s.out = s.out, resetOrDropBuffer(frames)
 		s.mu.Unlock()
 		if len(frames) == 0 {
 			continue
@@ -87,7 +87,7 @@ func (s *stream) read(c net.Conn, take func(id uint64, in *varint.Reader)) {
 		if err != nil || int64(size) > int64(s.bytesMax) {
 			return
 		}
-		frame = slices.Grow(recycle(frame), int(size))[:size]
+		frame = slices.Grow(resetOrDropBuffer(frame), int(size))[:size]
 		if _, err := io.ReadFull(r, frame); err != nil {
 			return
 		}
@@ -98,9 +98,9 @@ func (s *stream) read(c net.Conn, take func(id uint64, in *varint.Reader)) {
 	}
 }
 
-// recycle empties a buffer, or drops a large one.
-func recycle(b []byte) []byte {
-	if cap(b) > keptBytesMax {
+// resetOrDropBuffer empties a buffer, or drops a large one.
+func resetOrDropBuffer(b []byte) []byte {
+	if cap(b) > reusedBufferBytesMax {
 		return nil
 	}
 	return b[:0]

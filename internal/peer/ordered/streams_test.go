@@ -20,7 +20,7 @@ import (
 
 func TestCallsArriveInOrderAndRepliesInAnyOrder(t *testing.T) {
 	bubble(t, func(k *kit) {
-		texts := []string{"a", strings.Repeat("b", 2*keptBytesMax), "", "d"}
+		texts := []string{"a", strings.Repeat("b", 2*reusedBufferBytesMax), "", "d"}
 		var outcomes []chan string
 		for _, s := range texts {
 			outcomes = append(outcomes, k.call(2, text(s)))

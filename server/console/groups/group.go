@@ -115,11 +115,11 @@ func serveGroup(w http.ResponseWriter, r *http.Request) {
 	var abandoned map[string]bool
 	err := visit.Client(r).WithGroupCoordinator(r.Context(), name, func(ctx context.Context, conn *client.Connection) (err error) {
 		if g, err = group.Describe(ctx, conn, group.ConsoleStepTimeout, name); err == nil {
-			if left, err := group.FilterTableGroups(ctx, conn, agesTimeout, []group.Group{g}); len(left) == 0 {
+			if left, err := group.FilterTableGroups(ctx, conn, unreadAgeTimeout, []group.Group{g}); len(left) == 0 {
 				return cmp.Or(err, client.GroupError(name, kerr.GroupIDNotFound, ""))
 			}
-			group.AddTimeLag(ctx, conn, agesTimeout, []group.Group{g})
-			abandoned = group.FindAbandoned(ctx, conn, agesTimeout, []group.Group{g}, time.Now().Add(-growthWindow))
+			group.AddTimeLag(ctx, conn, unreadAgeTimeout, []group.Group{g})
+			abandoned = group.FindAbandoned(ctx, conn, unreadAgeTimeout, []group.Group{g}, time.Now().Add(-lagGrowthWindow))
 		}
 		return err
 	})

@@ -14,11 +14,11 @@ import (
 	"strandline/server/console/visit"
 )
 
-// agesTimeout is how long a page waits for the ages of groups' oldest unread records.
-const agesTimeout = 1500 * time.Millisecond
+// unreadAgeTimeout is how long a page waits for the ages of groups' oldest unread records.
+const unreadAgeTimeout = 1500 * time.Millisecond
 
-// growthWindow is how recent a partition's last record must be for its lag to count as growing.
-const growthWindow = 5 * time.Minute
+// lagGrowthWindow is how recent a partition's last record must be for its lag to count as growing.
+const lagGrowthWindow = 5 * time.Minute
 
 // groupSummary is a group with the totals that the group list and the group's page show.
 type groupSummary struct {
@@ -86,10 +86,10 @@ type listView struct {
 func serveList(w http.ResponseWriter, r *http.Request) {
 	var v listView
 	c := visit.Client(r)
-	c.Timeout = 3*group.ConsoleStepTimeout + 2*agesTimeout
+	c.Timeout = 3*group.ConsoleStepTimeout + 2*unreadAgeTimeout
 	err := c.WithConn(r.Context(), func(ctx context.Context, conn *client.Connection) error {
 		groups, missing := group.ListWithLag(ctx, conn, group.ConsoleStepTimeout)
-		abandoned := group.FindAbandoned(ctx, conn, agesTimeout, groups, time.Now().Add(-growthWindow))
+		abandoned := group.FindAbandoned(ctx, conn, unreadAgeTimeout, groups, time.Now().Add(-lagGrowthWindow))
 		var rows []*groupSummary
 		for i := range groups {
 			rows = append(rows, summarize(&groups[i]))
@@ -97,7 +97,7 @@ func serveList(w http.ResponseWriter, r *http.Request) {
 			v.addToTotals(rows[i])
 		}
 		v.Table, v.Missing = page.List(r, rows, groupListing), missing
-		addAges(ctx, conn, slices.Concat(v.Table.Rows, v.Stalled))
+		addOldestUnreadAges(ctx, conn, slices.Concat(v.Table.Rows, v.Stalled))
 		v.Stalled = slices.DeleteFunc(v.Stalled, func(s *groupSummary) bool { return !s.Stalled() })
 		slices.SortStableFunc(v.Stalled, page.By(func(s *groupSummary) int64 { return -s.TotalLag }))
 		return nil
@@ -131,11 +131,11 @@ func (v *listView) addToTotals(s *groupSummary) {
 	}
 }
 
-// addAges reads the age of the oldest unread records for rows. That is too slow for all groups.
-func addAges(ctx context.Context, conn *client.Connection, rows []*groupSummary) {
+// addOldestUnreadAges reads the age of the oldest unread records for rows. That is too slow for all groups.
+func addOldestUnreadAges(ctx context.Context, conn *client.Connection, rows []*groupSummary) {
 	var shown []group.Group
 	for _, s := range rows {
 		shown = append(shown, *s.Group)
 	}
-	group.AddTimeLag(ctx, conn, agesTimeout, shown) // the copied groups share their Offsets with rows, so rows get the ages
+	group.AddTimeLag(ctx, conn, unreadAgeTimeout, shown) // the copied groups share their Offsets with rows, so rows get the ages
 }

@@ -146,7 +146,7 @@ func (v *resetView) preview(r *http.Request) error {
 		return err
 	}
 	v.Command = groupCommand(r, "reset-offsets", v.Name, append(flags, "--execute")...)
-	v.Plan, err = encodePlan(v.Offsets)
+	v.Plan, err = encodeResetOffsets(v.Offsets)
 	return err
 }
 
@@ -158,7 +158,7 @@ type plannedOffset struct {
 	New       int64  `json:"n"`
 }
 
-func encodePlan(offsets []group.ResetOffset) (string, error) {
+func encodeResetOffsets(offsets []group.ResetOffset) (string, error) {
 	var plan []plannedOffset
 	for _, o := range offsets {
 		plan = append(plan, plannedOffset{o.Topic, o.Partition, max(sortValue(o.Old), -1), o.New})
@@ -167,7 +167,7 @@ func encodePlan(offsets []group.ResetOffset) (string, error) {
 	return string(text), err
 }
 
-func decodePlan(text string) (offsets []group.ResetOffset, err error) {
+func decodeResetOffsets(text string) (offsets []group.ResetOffset, err error) {
 	var plan []plannedOffset
 	if err := json.Unmarshal([]byte(text), &plan); err != nil {
 		return nil, usage.Errorf("the form holds no preview; preview again")
@@ -196,7 +196,7 @@ func (v *resetView) apply(r *http.Request) error {
 	if v.Name == "" || r.PostFormValue("confirm") != output.SafeName(v.Name) {
 		return usage.Errorf("the name that you typed is not the group's; nothing was reset")
 	}
-	previewed, err := decodePlan(r.PostFormValue("plan"))
+	previewed, err := decodeResetOffsets(r.PostFormValue("plan"))
 	if err != nil {
 		return err
 	}

@@ -33,7 +33,7 @@ func consumeCommand(v visit.Visit, q listRequest, t *scan.Topic, p scan.Page, de
 	if q.Partition >= 0 {
 		args += fmt.Sprint(" --partition ", q.Partition)
 	}
-	args += " " + rangeFlags(q, t, p)
+	args += " " + consumeRangeFlags(q, t, p)
 	if q.Committed {
 		args += " --isolation-level " + client.ReadCommitted
 	}
@@ -48,13 +48,13 @@ func consumeCommand(v visit.Visit, q listRequest, t *scan.Topic, p scan.Page, de
 	return fmt.Sprintf("%s | jq -c --arg text %s %s", command(args+" -o json"), output.ShellQuote(text), output.ShellQuote("select("+condition+")"))
 }
 
-// pathStep is a name or an index of a field's path.
-var pathStep = regexp.MustCompile(`\[\d+\]|[^.][^.[]*`)
+// fieldPathStepPattern is a name or an index of a field's path.
+var fieldPathStepPattern = regexp.MustCompile(`\[\d+\]|[^.][^.[]*`)
 
 // jqFieldCondition is a scan.Condition in the language of jq. docs/console.md lists the differences.
 func jqFieldCondition(part string, c scan.Condition) string {
 	values := part + " | fromjson? // ."
-	for _, step := range pathStep.FindAllString(c.Path, -1) {
+	for _, step := range fieldPathStepPattern.FindAllString(c.Path, -1) {
 		if i, _ := scan.CutIndex(step); i >= 0 {
 			values += fmt.Sprintf(` | (arrays[%d:%d][], (objects | select(has("%[1]d"))["%[1]d"]))`, i, i+1)
 			continue
@@ -82,9 +82,9 @@ func jqFieldCondition(part string, c scan.Condition) string {
 	return "any(" + values + " | [.] | flatten[]; " + test + ")"
 }
 
-// rangeFlags returns the `strandline consume` flags that select the page's records. They are exact for one partition. For
+// consumeRangeFlags returns the `strandline consume` flags that select the page's records. They are exact for one partition. For
 // several, the command reads to the end, because it has no flag for per-partition offsets.
-func rangeFlags(q listRequest, t *scan.Topic, p scan.Page) string {
+func consumeRangeFlags(q listRequest, t *scan.Topic, p scan.Page) string {
 	browsing, first := q.Text == "", q.before == nil && q.after == nil
 	switch {
 	case q.Follow && browsing:

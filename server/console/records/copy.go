@@ -43,8 +43,8 @@ type copyView struct {
 // deadLetterOrigin is where a dead letter came from. Partition and Offset are known only for a share group's.
 type deadLetterOrigin struct{ Topic, Partition, Offset string }
 
-// originOf reads the headers that share groups, Kafka Connect and Spring give a dead letter.
-func originOf(r scan.Record) (o deadLetterOrigin) {
+// deadLetterOriginOf reads the headers that share groups, Kafka Connect and Spring give a dead letter.
+func deadLetterOriginOf(r scan.Record) (o deadLetterOrigin) {
 	for _, h := range r.Headers {
 		switch value := string(h.Value.Bytes); string(h.Name.Bytes) {
 		case "__dlq.errors.topic", "__connect.errors.topic", "kafka_dlt-original-topic":
@@ -75,7 +75,7 @@ func serveCopy(w http.ResponseWriter, r *http.Request) {
 		page.RenderError(w, r, page.Topics, err)
 		return
 	}
-	c := &copyView{recordView: s, Origin: originOf(s.Record)}
+	c := &copyView{recordView: s, Origin: deadLetterOriginOf(s.Record)}
 	c.To, c.Action = c.Origin.Topic, page.URL(copyPath, "topic", s.Topic, "partition", s.Partition, "offset", s.Offset, "id", s.TopicID)
 	if r.Method == http.MethodPost {
 		c.To, c.ToPartition = strings.TrimSpace(r.PostFormValue("to")), r.PostFormValue("to-partition")

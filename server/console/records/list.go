@@ -114,7 +114,7 @@ func newListView(q listRequest, t *scan.Topic, p scan.Page) listView {
 		l.Only = &t.Logs[0]
 	}
 	if q.Follow {
-		l.Skipped, l.Continuation = p.Ahead, q.link("follow", "1", "since", followCursor(q, t, p).String(), "id", t.ID)
+		l.Skipped, l.Continuation = p.Ahead, q.link("follow", "1", "since", liveTailCursor(q, t, p).String(), "id", t.ID)
 		l.Recreated = q.topicRecreated(t)
 		if q.since == nil {
 			l.Skipped = 0
@@ -142,9 +142,9 @@ func newListView(q listRequest, t *scan.Topic, p scan.Page) listView {
 	return l
 }
 
-// followCursor returns the offsets from which a list with live updates continues: after all records shown or skipped. A
+// liveTailCursor returns the offsets from which a list with live updates continues: after all records shown or skipped. A
 // partition that could not be read keeps its previous offset.
-func followCursor(q listRequest, t *scan.Topic, p scan.Page) scan.Cursor {
+func liveTailCursor(q listRequest, t *scan.Topic, p scan.Page) scan.Cursor {
 	to := slices.Clone(p.From)
 	for _, failed := range p.Failed {
 		switch i := int(failed.Partition - t.Logs[0].Partition); {

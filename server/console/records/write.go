@@ -39,8 +39,8 @@ type writeForm struct {
 // schemaChoice is the schema of a key or a value. Without a subject, the text is written as it is.
 type schemaChoice struct{ Subject, Message string }
 
-// suggestionsMax bounds the subjects that the form suggests.
-const suggestionsMax = 500
+// suggestedSubjectsMax bounds the subjects that the form suggests.
+const suggestedSubjectsMax = 500
 
 // serveWrite writes only for a POST to writePath. Any other request shows the form and its command.
 func serveWrite(w http.ResponseWriter, r *http.Request) {
@@ -89,7 +89,7 @@ func (f *writeForm) suggestSubjects(r *http.Request) {
 	if slices.Contains(subjects, f.Topic+"-value") {
 		f.ValueSchema.Subject = f.Topic + "-value"
 	}
-	f.Subjects = subjects[:min(len(subjects), suggestionsMax)]
+	f.Subjects = subjects[:min(len(subjects), suggestedSubjectsMax)]
 }
 
 func (f *writeForm) command(v visit.Visit, record produce.SingleRecord) string {

@@ -7,9 +7,9 @@ import (
 	"strandline/admin/output"
 )
 
-// comparisonsMax bounds the work of a diff. Beyond it, all lines between the first and the
+// diffComparisonsMax bounds the work of a diff. Beyond it, all lines between the first and the
 // last difference count as changed.
-const comparisonsMax = 4 << 20
+const diffComparisonsMax = 4 << 20
 
 // diffLine is a line of a diff. Sign is "-", "+" or " ".
 type diffLine struct{ Sign, Text string }
@@ -32,7 +32,7 @@ func diff(before, after []string) (lines []diffLine) {
 	// common[i*width+j] counts the lines that before[i:] and after[j:] share.
 	var common []int32
 	width := len(after) + 1
-	if len(before)*len(after) <= comparisonsMax {
+	if len(before)*len(after) <= diffComparisonsMax {
 		common = make([]int32, (len(before)+1)*width)
 		for i, old := range slices.Backward(before) {
 			for j, now := range slices.Backward(after) {

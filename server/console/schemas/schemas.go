@@ -90,7 +90,7 @@ func serveList(w http.ResponseWriter, r *http.Request) {
 
 // redirectToSchemaID redirects to a subject version with the given schema id, even a soft-deleted one.
 func redirectToSchemaID(w http.ResponseWriter, r *http.Request) {
-	link, err := linkOfID(r)
+	link, err := subjectURLForSchemaID(r)
 	if err != nil {
 		page.RenderError(w, r, page.Schemas, err)
 		return
@@ -98,7 +98,7 @@ func redirectToSchemaID(w http.ResponseWriter, r *http.Request) {
 	http.Redirect(w, r, link, http.StatusSeeOther)
 }
 
-func linkOfID(r *http.Request) (string, error) {
+func subjectURLForSchemaID(r *http.Request) (string, error) {
 	id, err := strconv.ParseUint(r.FormValue("id"), 10, 31)
 	if err != nil {
 		return "", usage.Errorf("id %s: want a schema id", output.SafeName(r.FormValue("id")))

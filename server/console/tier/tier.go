@@ -95,7 +95,7 @@ func usageListing(billed bool) page.Listing[*topicUsage] {
 	return page.Listing[*topicUsage]{Noun: "topic", Sort: "-store", Text: name, Columns: columns}
 }
 
-var uncoveredListing = page.Listing[report.UncoveredTopic]{
+var topicsWithoutBackupListing = page.Listing[report.UncoveredTopic]{
 	Noun: "topic", Prefix: "uncovered.", PerPage: 10, Columns: []page.Column[report.UncoveredTopic]{{Title: "Topic"}, {Title: "Reason"}},
 }
 
@@ -137,7 +137,7 @@ func serveTier(w http.ResponseWriter, r *http.Request) {
 		v.BadObjects += d.Objects
 	}
 	if v.Backup != nil {
-		v.Uncovered = page.List(r, v.Backup.NotCovered, uncoveredListing)
+		v.Uncovered = page.List(r, v.Backup.NotCovered, topicsWithoutBackupListing)
 	}
 	if v.Zones != nil {
 		v.ZoneTopics = page.List(r, v.Zones.Topics, zoneListing())

@@ -13,12 +13,12 @@ import (
 
 // The measures of a chart. Widths are percent of the chart, and heights are pixels.
 const (
-	spanWidthMin = 0.6 // keeps a few records visible among millions
-	tickGap      = 0.4 // groups closer than this share one marker line
-	markWidth    = 4.0 // width of a group's letter; groups closer than this share a label
-	labelMarks   = 2   // group letters in one label; further groups show as a count
-	labelHeight  = 14
-	rowHeight    = 13
+	spanWidthMin       = 0.6 // keeps a few records visible among millions
+	groupMarkerGapMin  = 0.4 // groups closer than this share one marker line
+	groupLetterWidth   = 4.0 // width of a group's letter; groups closer than this share a label
+	lettersPerLabelMax = 2   // group letters in one label; further groups show as a count
+	labelHeight        = 14
+	rowHeight          = 13
 )
 
 // spanKind is the storage state that a span of the chart shows. It is also the span's CSS class.
@@ -164,20 +164,20 @@ func (s *offsetChart) addGroupMarkers(positions []groupPosition) {
 	for len(positions) > 0 {
 		first, x := len(s.Ticks), s.percentAt(positions[0].Offset)
 		var marks []string
-		for ; len(positions) > 0 && s.percentAt(positions[0].Offset) < x+markWidth*float64(min(max(len(marks), 1), labelMarks+1)); positions = positions[1:] {
+		for ; len(positions) > 0 && s.percentAt(positions[0].Offset) < x+groupLetterWidth*float64(min(max(len(marks), 1), lettersPerLabelMax+1)); positions = positions[1:] {
 			marks = append(marks, positions[0].Mark)
-			if at := s.percentAt(positions[0].Offset); len(s.Ticks) == first || at >= s.Ticks[len(s.Ticks)-1].X+tickGap {
+			if at := s.percentAt(positions[0].Offset); len(s.Ticks) == first || at >= s.Ticks[len(s.Ticks)-1].X+groupMarkerGapMin {
 				s.Ticks = append(s.Ticks, groupMarker{groupPosition: positions[0], X: roundPercent(at)})
 			}
 		}
-		if more := len(marks) - labelMarks; more > 1 {
-			marks = append(marks[:labelMarks], fmt.Sprintf("+%d", more))
+		if more := len(marks) - lettersPerLabelMax; more > 1 {
+			marks = append(marks[:lettersPerLabelMax], fmt.Sprintf("+%d", more))
 		}
 		t := &s.Ticks[first]
 		t.Label, t.Anchor = strings.Join(marks, " "), "middle"
-		if x < markWidth {
+		if x < groupLetterWidth {
 			t.Anchor = "start"
-		} else if x > 100-markWidth {
+		} else if x > 100-groupLetterWidth {
 			t.Anchor = "end"
 		}
 	}

@@ -22,8 +22,8 @@ import (
 // The config form has an input for each key, and a second field with the override that was originally shown. Comparing the two
 // applies only the user's edits, and preserves concurrent changes by others.
 const (
-	valueField = "value."
-	shownField = "shown."
+	newValueFieldPrefix      = "value."
+	originalValueFieldPrefix = "shown."
 )
 
 type configRow struct {
@@ -115,9 +115,9 @@ func serveConfigs(w http.ResponseWriter, r *http.Request, h heading) {
 // parseChange reads the form of configs. An emptied field resets its key.
 func parseChange(form url.Values) (change topic.Change, err error) {
 	for field := range form {
-		key, ok := strings.CutPrefix(field, valueField)
+		key, ok := strings.CutPrefix(field, newValueFieldPrefix)
 		switch value := strings.TrimSpace(form.Get(field)); {
-		case !ok, value == form.Get(shownField+key):
+		case !ok, value == form.Get(originalValueFieldPrefix+key):
 		case value == "":
 			change.Reset = append(change.Reset, key)
 		default:
@@ -149,7 +149,7 @@ func parseCount(form url.Values, field string, bits int) (int64, error) {
 // configEdit is one changed setting, as shown for review before it is applied.
 type configEdit struct{ Key, Before, After string }
 
-func editsOf(settings topic.Settings, partitions int, change topic.Change) (edits []configEdit) {
+func configEditsForReview(settings topic.Settings, partitions int, change topic.Change) (edits []configEdit) {
 	if change.Partitions >= 0 {
 		edits = append(edits, configEdit{"partitions", strconv.Itoa(partitions), strconv.Itoa(int(change.Partitions))})
 	}
@@ -191,7 +191,7 @@ func serveAlter(w http.ResponseWriter, r *http.Request, h heading) {
 		flags = append(flags, "--partitions", strconv.Itoa(int(change.Partitions)))
 	}
 	a := actionForm{heading: h, Command: topicCommand(r, "alter", h.Name, flags...), Losses: settings.Losses(h.Name, change)}
-	edits := editsOf(settings, partitions, change)
+	edits := configEditsForReview(settings, partitions, change)
 	if len(edits) > 0 {
 		a.run(r, func() error { return topic.Alter(r.Context(), actionClient(r), h.Name, change) })
 	}

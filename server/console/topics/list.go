@@ -52,8 +52,8 @@ type activity struct {
 	Groups     groupsByTopic
 }
 
-// readActivityDuring reads the traffic and the groups while main runs.
-func readActivityDuring(r *http.Request, main func()) (a activity) {
+// readTrafficAndGroupsDuring reads the traffic and the groups while main runs.
+func readTrafficAndGroupsDuring(r *http.Request, main func()) (a activity) {
 	var parts sync.WaitGroup
 	parts.Go(func() { a.traffic, a.TrafficErr = topic.Traffic(r.Context(), visit.Client(r)) })
 	parts.Go(func() { a.Groups = readGroups(r) })
@@ -66,15 +66,15 @@ func readActivityDuring(r *http.Request, main func()) (a activity) {
 type missingData struct {
 	Stale      bool
 	Unanswered []report.UnansweredBroker
-	Parts      []failedPart
+	Parts      []pageLoadFailure
 }
 
 // Live reports whether the page refreshes itself. After an ACL denial it does not, to spare the audit log.
 func (g missingData) Live() bool {
-	return !slices.ContainsFunc(g.Parts, func(p failedPart) bool { return client.IsAuthorizationError(p.Err) })
+	return !slices.ContainsFunc(g.Parts, func(p pageLoadFailure) bool { return client.IsAuthorizationError(p.Err) })
 }
 
-type failedPart struct {
+type pageLoadFailure struct {
 	What string
 	Err  error
 }
@@ -87,14 +87,14 @@ func (g *missingData) add(what string, err error) {
 		g.Parts[n-1].What += " and " + what
 		return
 	}
-	g.Parts = append(g.Parts, failedPart{what, err})
+	g.Parts = append(g.Parts, pageLoadFailure{what, err})
 }
 
 func serveList(w http.ResponseWriter, r *http.Request) {
 	var l topic.Listing
 	var err error
 	c := visit.Client(r)
-	a := readActivityDuring(r, func() { l, err = topic.List(r.Context(), c, true) })
+	a := readTrafficAndGroupsDuring(r, func() { l, err = topic.List(r.Context(), c, true) })
 	if err != nil {
 		page.RenderError(w, r, page.Topics, err)
 		return

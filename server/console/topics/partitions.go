@@ -21,8 +21,8 @@ import (
 )
 
 const (
-	// fewPartitions is the most partitions that a page shows without a filter and a bar chart.
-	fewPartitions = 12
+	// compactViewPartitionsMax is the most partitions that a page shows without a filter and a bar chart.
+	compactViewPartitionsMax = 12
 	// detailedGroupsMax is how many groups the details of a partition name.
 	detailedGroupsMax = 10
 )
@@ -91,7 +91,7 @@ func servePartitions(w http.ResponseWriter, r *http.Request, h heading) {
 	brief, cancel := context.WithTimeout(r.Context(), group.ConsoleStepTimeout)
 	defer cancel()
 	facts.Go(func() { v.Schemas, v.SchemasErr = schemas.OfTopic(r.WithContext(brief), h.Name) })
-	a := readActivityDuring(r, func() { status, v.Err = topic.Status(r.Context(), c, h.Name) })
+	a := readTrafficAndGroupsDuring(r, func() { status, v.Err = topic.Status(r.Context(), c, h.Name) })
 	facts.Wait()
 	err := v.Err
 	if client.IsAuthorizationError(err) { // the status response needs a right on the cluster too
@@ -194,7 +194,7 @@ func (v *topicView) summarize(rows []partitionRow) {
 		}
 	}
 	v.Legend = slices.DeleteFunc(slices.Clone(legend), func(e legendEntry) bool { return !lanes[e.Lane] })
-	if len(rows) > fewPartitions {
+	if len(rows) > compactViewPartitionsMax {
 		v.Skyline = new(newPartitionBarChart(rows))
 	}
 }

@@ -9,7 +9,7 @@ import (
 )
 
 var (
-	viewsDisk = desc("strandline_coordinator_views_disk_bytes", "Bytes on disk of the views of all coordinators together.")
+	coordinatorViewsDiskBytes = desc("strandline_coordinator_views_disk_bytes", "Bytes on disk of the views of all coordinators together.")
 
 	coordinatorPartitions = desc("strandline_coordinator_partitions",
 		"Partitions of an internal topic by this broker's role: follow, load, or lead.", "topic", "state")
@@ -21,8 +21,8 @@ var (
 
 // CoordinatorViews exports the size, roles and lag of the coordinators' materialized views.
 func CoordinatorViews(views *coordruntime.Views, runtimes map[string]*coordruntime.Runtime) prometheus.Collector {
-	return collector{[]*prometheus.Desc{viewsDisk, coordinatorPartitions, coordinatorLag, coordinatorRebuilt}, func(out sampleWriter) {
-		out.gauge(viewsDisk, float64(views.Stats().DiskBytes))
+	return collector{[]*prometheus.Desc{coordinatorViewsDiskBytes, coordinatorPartitions, coordinatorLag, coordinatorRebuilt}, func(out sampleWriter) {
+		out.gauge(coordinatorViewsDiskBytes, float64(views.Stats().DiskBytes))
 		for topic, r := range runtimes {
 			s := r.Status()
 			for state, count := range map[string]int{"follow": s.Partitions - s.Leading, "load": s.Loading, "lead": s.Leading - s.Loading} {

@@ -26,11 +26,11 @@ var (
 		"A group's committed offset or a share group's start offset, reported like strandline_group_lag.", "group", "topic", "partition")
 	groupActive = desc("strandline_group_active",
 		"1 if a group of strandline_group_committed_offset has members, else 0.", "group")
-	queueAge = desc("strandline_share_oldest_unfinished_seconds",
+	shareOldestUnfinishedAge = desc("strandline_share_oldest_unfinished_seconds",
 		"Age of a share group's oldest unfinished record, by its batch's timestamp, or 0 without one. Reported like strandline_group_lag.", "group", "topic", "partition")
 	queueDeadLetters = desc("strandline_share_dead_letters_waiting",
 		"Records that a share group has given up and that wait for its dead-letter topic. Reported like strandline_group_lag.", "group", "topic", "partition")
-	queueDropped = desc("strandline_share_dropped_records_total",
+	shareDroppedRecords = desc("strandline_share_dropped_records_total",
 		"Records that a share group has given up without a dead letter, since the queue's creation. Reported like strandline_group_lag.", "group", "topic", "partition")
 )
 
@@ -43,7 +43,7 @@ const (
 
 // Lag compares what this broker's groups have committed with the ends of the logs.
 func Lag(r *status.Reporter, g *groupcoord.Groups, limitHit func(string)) prometheus.Collector {
-	return collector{[]*prometheus.Desc{groupLag, groupCommitted, groupActive, queueAge, queueDeadLetters, queueDropped}, func(out sampleWriter) {
+	return collector{[]*prometheus.Desc{groupLag, groupCommitted, groupActive, shareOldestUnfinishedAge, queueDeadLetters, shareDroppedRecords}, func(out sampleWriter) {
 		limit := int(r.Broker.PartitionSeriesMax)
 		if limit == 0 {
 			return
@@ -71,7 +71,7 @@ func Lag(r *status.Reporter, g *groupcoord.Groups, limitHit func(string)) promet
 		}
 		var asking sync.WaitGroup
 		defer asking.Wait()
-		asking.Go(func() { out.collectQueues(r, img, queues) })
+		asking.Go(func() { out.collectSharePartitions(r, img, queues) })
 		ends := r.Watermarks(img, slices.Collect(maps.Keys(commits)))
 		for tp, offsets := range commits {
 			for _, o := range offsets {
@@ -88,17 +88,17 @@ func Lag(r *status.Reporter, g *groupcoord.Groups, limitHit func(string)) promet
 	}}
 }
 
-func (s sampleWriter) collectQueues(r *status.Reporter, img *image.Image, stored []group.StoredQueue) {
+func (s sampleWriter) collectSharePartitions(r *status.Reporter, img *image.Image, stored []group.StoredQueue) {
 	for i, q := range r.QueueStates(context.Background(), img, stored) {
 		labels := []string{stored[i].Group, q.Topic, strconv.Itoa(int(q.Partition))}
 		s.gauge(groupCommitted, float64(q.Start), labels...)
 		s.gauge(queueDeadLetters, float64(q.AwaitingDeadLetter), labels...)
-		s.counter(queueDropped, float64(q.Dropped), labels...)
+		s.counter(shareDroppedRecords, float64(q.Dropped), labels...)
 		if q.Lag != nil {
 			s.gauge(groupLag, float64(*q.Lag), labels...)
 		}
 		if q.OldestAgeMs != nil {
-			s.gauge(queueAge, float64(*q.OldestAgeMs)/1000, labels...)
+			s.gauge(shareOldestUnfinishedAge, float64(*q.OldestAgeMs)/1000, labels...)
 		}
 	}
 }

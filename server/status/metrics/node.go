@@ -39,10 +39,10 @@ var (
 	diskFull     = desc("strandline_disk_full", "1 while a log directory refuses writes for want of space, quota or inodes, else 0.", "dir")
 	diskOffline  = desc("strandline_disk_offline", "1 if a log directory is offline after an I/O error, else 0.", "dir")
 
-	retentionSegments = desc("strandline_retention_segments_removed_total", "Local segments removed by retention.")
-	retentionBytes    = desc("strandline_retention_bytes_removed_total", "Bytes of local segments removed by retention.")
-	retentionFailures = desc("strandline_retention_failures_total", "Retention passes over a partition that failed.")
-	futureSegments    = desc("strandline_future_timestamp_segments", "Segments whose largest timestamp is in the future. Retention ages them by their last write or by the next segment.")
+	retentionSegments       = desc("strandline_retention_segments_removed_total", "Local segments removed by retention.")
+	retentionBytes          = desc("strandline_retention_bytes_removed_total", "Bytes of local segments removed by retention.")
+	retentionFailures       = desc("strandline_retention_failures_total", "Retention passes over a partition that failed.")
+	futureTimestampSegments = desc("strandline_future_timestamp_segments", "Segments whose largest timestamp is in the future. Retention ages them by their last write or by the next segment.")
 )
 
 // FetchSessions exports the metrics of the incremental fetch session cache.
@@ -59,7 +59,7 @@ func FetchSessions(h *api.Handler) []prometheus.Collector {
 
 // diskCollector reports the space in the directories, and what retention frees.
 func diskCollector(r *status.Reporter) prometheus.Collector {
-	return collector{[]*prometheus.Desc{diskFree, diskSize, diskInodes, diskReserved, diskFull, diskOffline, retentionSegments, retentionBytes, retentionFailures, futureSegments}, func(out sampleWriter) {
+	return collector{[]*prometheus.Desc{diskFree, diskSize, diskInodes, diskReserved, diskFull, diskOffline, retentionSegments, retentionBytes, retentionFailures, futureTimestampSegments}, func(out sampleWriter) {
 		b := r.Broker
 		seen := map[string]bool{}
 		for _, dir := range append([]string{b.MetadataLogDir, b.Cache.Dir}, b.LogDirs...) {
@@ -82,6 +82,6 @@ func diskCollector(r *status.Reporter) prometheus.Collector {
 		out.counter(retentionSegments, float64(s.SegmentsRemoved))
 		out.counter(retentionBytes, float64(s.BytesRemoved))
 		out.counter(retentionFailures, float64(s.RetentionFailures))
-		out.gauge(futureSegments, float64(s.FutureStamped))
+		out.gauge(futureTimestampSegments, float64(s.FutureStamped))
 	}}
 }

@@ -20,17 +20,17 @@ const (
 )
 
 var (
-	openTxnPartitions = desc("strandline_open_transaction_partitions", "Partitions led by this broker that have an open transaction.")
-	oldestOpenTxn     = desc("strandline_oldest_open_transaction_seconds", "Age of the oldest open transaction on the partitions led by this broker, or 0.")
-	lateTxnPartitions = desc("strandline_late_transaction_partitions", "Partitions led by this broker with a transaction that has been open for 5 minutes longer than transaction.max.timeout.ms.")
-	openTxnSeconds    = desc("strandline_partition_open_transaction_seconds", "Age of a partition's oldest open transaction, for the 10 oldest on this broker.", "topic", "partition")
-	heldRecords       = desc("strandline_partition_held_records", "Offsets that an open transaction hides from read_committed consumers, for the 10 oldest on this broker.", "topic", "partition")
+	openTxnPartitions    = desc("strandline_open_transaction_partitions", "Partitions led by this broker that have an open transaction.")
+	oldestOpenTxn        = desc("strandline_oldest_open_transaction_seconds", "Age of the oldest open transaction on the partitions led by this broker, or 0.")
+	lateTxnPartitions    = desc("strandline_late_transaction_partitions", "Partitions led by this broker with a transaction that has been open for 5 minutes longer than transaction.max.timeout.ms.")
+	openTxnSeconds       = desc("strandline_partition_open_transaction_seconds", "Age of a partition's oldest open transaction, for the 10 oldest on this broker.", "topic", "partition")
+	recordsBehindOpenTxn = desc("strandline_partition_held_records", "Offsets that an open transaction hides from read_committed consumers, for the 10 oldest on this broker.", "topic", "partition")
 )
 
 // openTransactions reports open transactions as the partitions see them, so it includes
 // those that no coordinator knows.
 func openTransactions(r *status.Reporter) prometheus.Collector {
-	return collector{[]*prometheus.Desc{openTxnPartitions, oldestOpenTxn, lateTxnPartitions, openTxnSeconds, heldRecords}, func(out sampleWriter) {
+	return collector{[]*prometheus.Desc{openTxnPartitions, oldestOpenTxn, lateTxnPartitions, openTxnSeconds, recordsBehindOpenTxn}, func(out sampleWriter) {
 		type held struct {
 			*partition.Partition
 			age time.Duration
@@ -57,7 +57,7 @@ func openTransactions(r *status.Reporter) prometheus.Collector {
 		for _, h := range all[:min(len(all), openTxnSeriesMax, int(r.Broker.PartitionSeriesMax))] {
 			number := strconv.Itoa(int(h.TopicPartition().Partition))
 			out.gauge(openTxnSeconds, h.age.Seconds(), h.Topic(), number)
-			out.gauge(heldRecords, float64(max(0, h.HighWatermark()-h.LastStableOffset())), h.Topic(), number)
+			out.gauge(recordsBehindOpenTxn, float64(max(0, h.HighWatermark()-h.LastStableOffset())), h.Topic(), number)
 		}
 	}}
 }

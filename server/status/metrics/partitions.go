@@ -21,14 +21,14 @@ var (
 	topicPartitions = desc("strandline_cluster_topic_partitions",
 		"A topic's partitions in the whole cluster, by their worst state: offline, under_min_isr, under_replicated or in_sync. "+
 			"States without partitions are absent. At most metrics.partition.series.max topics, the largest in the tier first.", "topic", "state")
-	topicRemote = desc("strandline_cluster_topic_remote_bytes",
+	topicRemoteBytes = desc("strandline_cluster_topic_remote_bytes",
 		"Size of a whole topic's live objects in the store, for the topics of strandline_cluster_topic_partitions.", "topic")
 )
 
 // partitionCollector reports figures in which a partition counts once, however many
 // replicas it has.
 func partitionCollector(r *status.Reporter) prometheus.Collector {
-	return collector{[]*prometheus.Desc{replicaCount, replicaLimit, highWatermark, topicPartitions, topicRemote}, func(out sampleWriter) {
+	return collector{[]*prometheus.Desc{replicaCount, replicaLimit, highWatermark, topicPartitions, topicRemoteBytes}, func(out sampleWriter) {
 		if r.Serving() {
 			img, limit := r.Meta.Image(), int(r.Broker.PartitionSeriesMax)
 			out.gauge(replicaLimit, float64(r.ReplicaLimit))
@@ -85,7 +85,7 @@ func collectTopics(out sampleWriter, r *status.Reporter, img *image.Image, limit
 		}
 	}
 	for _, t := range topics[:min(len(topics), limit)] {
-		out.gauge(topicRemote, float64(remote[t.ID]), t.Name)
+		out.gauge(topicRemoteBytes, float64(remote[t.ID]), t.Name)
 		states := map[string]int{"in_sync": len(t.Partitions) - len(troubles[t.Name])}
 		for _, state := range troubles[t.Name] {
 			states[state]++

@@ -23,9 +23,9 @@ var (
 // topicBytes are the sums over a topic's hosted partitions.
 type topicBytes struct{ in, out, local, remote int64 }
 
-// topicSums aggregates partition counters by topic at scrape time. Requests thus need no label lookup, and the metrics of a
+// topicByteCounters aggregates partition counters by topic at scrape time. Requests thus need no label lookup, and the metrics of a
 // deleted topic disappear.
-type topicSums struct {
+type topicByteCounters struct {
 	mu       sync.Mutex
 	topics   map[string]topicBytes // as of the last scrape
 	replicas map[weak.Pointer[partition.Partition]]topicBytes
@@ -33,7 +33,7 @@ type topicSums struct {
 
 // update adds the traffic since the last scrape to each topic's counters. A plain sum
 // would fall when a replica moves away, and Prometheus would take that for a restart.
-func (c *topicSums) update(r *status.Reporter) map[string]topicBytes {
+func (c *topicByteCounters) update(r *status.Reporter) map[string]topicBytes {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	topics, replicas := map[string]topicBytes{}, map[weak.Pointer[partition.Partition]]topicBytes{}
@@ -55,7 +55,7 @@ func (c *topicSums) update(r *status.Reporter) map[string]topicBytes {
 }
 
 func topicSizes(r *status.Reporter) prometheus.Collector {
-	var c topicSums
+	var c topicByteCounters
 	return collector{[]*prometheus.Desc{topicIn, topicOut, topicStored, topicsOmitted}, func(out sampleWriter) {
 		topics := c.update(r)
 		names := slices.SortedFunc(maps.Keys(topics), func(a, b string) int {

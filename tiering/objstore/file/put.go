@@ -23,7 +23,7 @@ func (s *Store) Put(ctx context.Context, key string, body objstore.Body, o objst
 	}
 	if o.IfAbsent {
 		if _, err := s.stat(key); err == nil {
-			return objstore.Info{}, s.durableExistsError(key)
+			return objstore.Info{}, s.syncAndReturnExistsError(key)
 		}
 	}
 	tmp := path.Join(s.tmp.Load().dir, strconv.FormatInt(s.names.Add(1), 10))
@@ -130,7 +130,7 @@ func (s *Store) publish(tmp, key string, ifAbsent bool) error {
 	}
 	switch {
 	case errors.Is(err, os.ErrExist):
-		return s.durableExistsError(key)
+		return s.syncAndReturnExistsError(key)
 	case err != nil:
 		return s.wrapError(objstore.VerbPut, key, err)
 	}
@@ -144,9 +144,9 @@ func (s *Store) publish(tmp, key string, ifAbsent bool) error {
 	return nil
 }
 
-// durableExistsError syncs the existing object's folders and then returns ErrExists (F2). The sync is needed because the
+// syncAndReturnExistsError syncs the existing object's folders and then returns ErrExists (F2). The sync is needed because the
 // caller may be retrying its own Put, whose sync failed.
-func (s *Store) durableExistsError(key string) error {
+func (s *Store) syncAndReturnExistsError(key string) error {
 	if info, err := s.fs.Stat(s.path(key)); err == nil && info.Dir {
 		return s.newError(objstore.VerbPut, key, objstore.ErrInvalidKey, errors.New("the key is a folder of other keys"))
 	}

@@ -28,8 +28,8 @@ const (
 	// DefaultPartBytes is a multiple of the segment checksum chunk size.
 	DefaultPartBytes = 64 << 20
 	// MinPartBytes is S3's lower limit.
-	MinPartBytes = 5 << 20
-	partUnit     = 1 << 20
+	MinPartBytes     = 5 << 20
+	partSizeMultiple = 1 << 20
 	// maxParts is S3's limit of parts in an upload.
 	maxParts = 10_000
 	// maxPageKeys is S3's limit of keys in a page or batch.
@@ -78,7 +78,7 @@ func (c Config) normalise() (Config, error) {
 	if c.PartBytes < MinPartBytes {
 		return c, fmt.Errorf("remote.store.part.size.bytes=%d: at least %d", c.PartBytes, MinPartBytes)
 	}
-	c.PartBytes = (c.PartBytes + partUnit - 1) / partUnit * partUnit
+	c.PartBytes = (c.PartBytes + partSizeMultiple - 1) / partSizeMultiple * partSizeMultiple
 	if (c.AccessKeyID == "") != (c.SecretAccessKey == "") {
 		return c, fmt.Errorf("set both remote.store.access.key.id and remote.store.secret.access.key, or neither")
 	}

@@ -14,7 +14,7 @@ type dialect struct {
 	checksum Checksum
 	// crcIgnored: the store accepted a CRC32C and did not confirm it.
 	crcIgnored bool
-	// partsForm and deleteForm are the indexes of the checksums in use, in the results of partsForms and deleteForms.
+	// partsForm and deleteForm are the indexes of the checksums in use, in the results of multipartChecksumCandidates and deleteChecksumCandidates.
 	partsForm, deleteForm int
 	// plainHead: the store refuses a HEAD that asks for the checksum.
 	plainHead  bool
@@ -43,35 +43,35 @@ const (
 	versioningUnreadable
 )
 
-// putForm is the choice of checksum and condition headers for a PUT.
-type putForm struct {
+// putHeaderVariant is the choice of checksum and condition headers for a PUT.
+type putHeaderVariant struct {
 	checksum    Checksum
 	conditional bool
 }
 
-// putForms lists the combinations of checksum and If-None-Match headers to try for a PUT, in order. The first is tried again
+// putHeaderVariants lists the combinations of checksum and If-None-Match headers to try for a PUT, in order. The first is tried again
 // before any weaker one, so that one spurious rejection does not disable the checksum or the condition.
-func (d dialect) putForms(configured Checksum, ifAbsent bool) []putForm {
+func (d dialect) putHeaderVariants(configured Checksum, ifAbsent bool) []putHeaderVariant {
 	sums := []Checksum{d.checksum, d.checksum}
 	if configured == ChecksumAuto {
 		others := slices.DeleteFunc([]Checksum{ChecksumCRC32C, ChecksumMD5, ChecksumSHA256}, func(c Checksum) bool { return c == d.checksum })
 		sums = append(slices.Insert(sums, 1, others...), ChecksumNone)
 	}
-	var forms []putForm
+	var forms []putHeaderVariant
 	if ifAbsent && d.conditions != conditionsRefused {
 		for _, sum := range sums {
-			forms = append(forms, putForm{sum, true})
+			forms = append(forms, putHeaderVariant{sum, true})
 		}
 	}
 	for _, sum := range slices.Compact(sums) {
-		forms = append(forms, putForm{sum, false})
+		forms = append(forms, putHeaderVariant{sum, false})
 	}
 	return forms
 }
 
-// partsForms lists the checksums for an upload in parts. Many stores verify the
+// multipartChecksumCandidates lists the checksums for an upload in parts. Many stores verify the
 // CRC32C of a PUT but not that of a whole object made of parts.
-func (d dialect) partsForms(configured Checksum) []Checksum {
+func (d dialect) multipartChecksumCandidates(configured Checksum) []Checksum {
 	switch {
 	case d.checksum != ChecksumCRC32C:
 		return []Checksum{d.checksum}
@@ -81,9 +81,9 @@ func (d dialect) partsForms(configured Checksum) []Checksum {
 	return []Checksum{ChecksumCRC32C, checksumPartCRC32C}
 }
 
-// deleteForms lists the checksums for a DeleteObjects. S3 demands one, and many
+// deleteChecksumCandidates lists the checksums for a DeleteObjects. S3 demands one, and many
 // stores take only Content-MD5 there.
-func deleteForms(configured Checksum) []Checksum {
+func deleteChecksumCandidates(configured Checksum) []Checksum {
 	switch configured {
 	case ChecksumAuto:
 		return []Checksum{ChecksumMD5, ChecksumCRC32C}

@@ -66,7 +66,7 @@ func (s *Session) PutWhole(ctx context.Context, key string, body objstore.Body, 
 	}
 	known := s.currentDialect()
 	var first error
-	for _, form := range known.putForms(s.Config.Checksum, o.IfAbsent) {
+	for _, form := range known.putHeaderVariants(s.Config.Checksum, o.IfAbsent) {
 		if o.IfAbsent && (!form.conditional || known.conditions == conditionsIgnored) {
 			if err := s.checkAbsent(ctx, key); err != nil {
 				return objstore.Info{}, err
@@ -85,7 +85,7 @@ func (s *Session) PutWhole(ctx context.Context, key string, body objstore.Body, 
 }
 
 // put sends one PUT. If its headers succeed after others were refused, later PUTs use them too.
-func (s *Session) put(ctx context.Context, key string, body objstore.Body, o objstore.PutOptions, form putForm, afterRefusal bool) error {
+func (s *Session) put(ctx context.Context, key string, body objstore.Body, o objstore.PutOptions, form putHeaderVariant, afterRefusal bool) error {
 	sums, err := s.ChecksumHeaders(objstore.VerbPut, key, form.checksum, body, o.CRC32C)
 	if err != nil {
 		return err
@@ -120,7 +120,7 @@ func (s *Session) checkAbsent(ctx context.Context, key string) error {
 // PartsChecksum is the checksum for an upload in parts that begins now.
 func (s *Session) PartsChecksum() Checksum {
 	d := s.currentDialect()
-	forms := d.partsForms(s.Config.Checksum)
+	forms := d.multipartChecksumCandidates(s.Config.Checksum)
 	return forms[d.partsForm%len(forms)]
 }
 
@@ -130,7 +130,9 @@ func (s *Session) HandleMultipartError(used Checksum, err error) error {
 	if !headersRejected(err) {
 		return err
 	}
-	s.updateDialect(func(d *dialect) { d.partsForm = slices.Index(d.partsForms(s.Config.Checksum), used) + 1 })
+	s.updateDialect(func(d *dialect) {
+		d.partsForm = slices.Index(d.multipartChecksumCandidates(s.Config.Checksum), used) + 1
+	})
 	if s.PartsChecksum() == used {
 		return err
 	}
@@ -187,7 +189,7 @@ func (s *Session) Delete(ctx context.Context, keys ...string) error {
 
 // deleteBatch tries DeleteObjects with each candidate checksum, and falls back to one DELETE per key.
 func (s *Session) deleteBatch(ctx context.Context, keys []string) (err error) {
-	forms, i := deleteForms(s.Config.Checksum), s.currentDialect().deleteForm
+	forms, i := deleteChecksumCandidates(s.Config.Checksum), s.currentDialect().deleteForm
 	for ; i < len(forms); i++ {
 		if err = s.send.DeleteMany(ctx, keys, forms[i]); !headersRejected(err) {
 			break
@@ -228,12 +230,12 @@ func (s *Session) Inspect(ctx context.Context, key string, content []byte, conte
 		return err
 	}
 	o := objstore.PutOptions{IfAbsent: true, CRC32C: objstore.CRC32C(content), HasCRC: true, ContentType: contentType}
-	return cmp.Or(s.inspectConditions(ctx, key, objstore.NewBytesBody(content), o), s.inspectVersioning(ctx))
+	return cmp.Or(s.probeConditionalWrites(ctx, key, objstore.NewBytesBody(content), o), s.inspectVersioning(ctx))
 }
 
-// inspectConditions tests whether the store honours If-None-Match, by sending a conditional PUT for an existing key.
-func (s *Session) inspectConditions(ctx context.Context, key string, body objstore.Body, o objstore.PutOptions) (err error) {
-	for i, form := range s.currentDialect().putForms(s.Config.Checksum, true) {
+// probeConditionalWrites tests whether the store honours If-None-Match, by sending a conditional PUT for an existing key.
+func (s *Session) probeConditionalWrites(ctx context.Context, key string, body objstore.Body, o objstore.PutOptions) (err error) {
+	for i, form := range s.currentDialect().putHeaderVariants(s.Config.Checksum, true) {
 		err = s.put(ctx, key, body, o, form, i > 0)
 		if err == nil && form.conditional {
 			s.updateDialect(func(d *dialect) { d.conditions = conditionsIgnored })

@@ -66,7 +66,7 @@ func (s *scanner) scanResponse(ctx context.Context, r *partitionReader, answer *
 	}
 	offset := s.fetchOffset(r)
 	if s.Backward {
-		if !r.adjustWindow(batches, len(answer.RecordBatches)) {
+		if !r.adjustBackwardFetchWindow(batches, len(answer.RecordBatches)) {
 			return
 		}
 		slices.Reverse(batches)
@@ -99,10 +99,10 @@ func (s *scanner) scanResponse(ctx context.Context, r *partitionReader, answer *
 	}
 }
 
-// adjustWindow sets how many offsets before r.at the next Fetch of a backward scan starts, and reports whether batches extend
+// adjustBackwardFetchWindow sets how many offsets before r.at the next Fetch of a backward scan starts, and reports whether batches extend
 // to r.at. Kafka only reads forwards, so batches that end earlier cannot be used yet. The distance then shrinks; a distance of
 // one offset always succeeds.
-func (r *partitionReader) adjustWindow(batches []batch, bytes int) bool {
+func (r *partitionReader) adjustBackwardFetchWindow(batches []batch, bytes int) bool {
 	first, next := batches[0].first, batches[len(batches)-1].next
 	fitting := max(1, int64(0.9*float64(next-first)*float64(r.bytes)/float64(max(bytes, int(r.bytes)/16))))
 	switch {
@@ -144,12 +144,12 @@ func (s *scanner) scanBatch(r *partitionReader, b batch) {
 		record.Codec, record.Transactional = b.Compression(), b.IsTransactional()
 		s.add(r, record)
 	}
-	r.rank = max(r.rank, s.inScanOrder(b.MaxTimestamp()))
+	r.rank = max(r.rank, s.sortKeyForDirection(b.MaxTimestamp()))
 }
 
 // admitRecord computes the sort key of r's next record, and reports whether the record fits into the page.
 func (s *scanner) admitRecord(r *partitionReader, timestamp, first, last int64) bool {
-	if r.rank = max(r.rank, s.inScanOrder(timestamp)); !s.hasRoom(r) {
+	if r.rank = max(r.rank, s.sortKeyForDirection(timestamp)); !s.pageHasRoomFor(r) {
 		s.stopBefore(r, first, last)
 	}
 	return !r.dropped

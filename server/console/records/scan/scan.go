@@ -115,7 +115,7 @@ func (t *Topic) Scan(ctx context.Context, q Query) (Page, error) {
 		s.readers = append(s.readers, r)
 	}
 	for leader := int32(-1); !s.budgetSpent() && ctx.Err() == nil; {
-		readers := s.nextReaders(leader)
+		readers := s.partitionsForNextFetch(leader)
 		if len(readers) == 0 {
 			break
 		}
@@ -142,8 +142,8 @@ func (s *scanner) offsetsLeft(r *partitionReader) int64 {
 	return r.End - r.at
 }
 
-// inScanOrder makes a timestamp or a partition's number sort in the direction of the scan.
-func (s *scanner) inScanOrder(n int64) int64 {
+// sortKeyForDirection makes a timestamp or a partition's number sort in the direction of the scan.
+func (s *scanner) sortKeyForDirection(n int64) int64 {
 	if s.Backward {
 		return -n
 	}
@@ -152,20 +152,20 @@ func (s *scanner) inScanOrder(n int64) int64 {
 
 // precedes reports whether r's next record may sort before other.
 func (s *scanner) precedes(r *partitionReader, other *rankedRecord) bool {
-	return r.rank < other.rank || r.rank == other.rank && s.inScanOrder(int64(r.Partition-other.Partition)) < 0
+	return r.rank < other.rank || r.rank == other.rank && s.sortKeyForDirection(int64(r.Partition-other.Partition)) < 0
 }
 
-func (s *scanner) hasRoom(r *partitionReader) bool {
+func (s *scanner) pageHasRoomFor(r *partitionReader) bool {
 	return !r.dropped && (len(s.found) < s.Count || s.precedes(r, &s.found[len(s.found)-1]))
 }
 
 func (s *scanner) needsFetch(r *partitionReader) bool {
-	return r.Err == nil && s.offsetsLeft(r) > 0 && s.hasRoom(r)
+	return r.Err == nil && s.offsetsLeft(r) > 0 && s.pageHasRoomFor(r)
 }
 
-// nextReaders chooses the partitions of a Fetch. Leaders take turns, and the partitions
+// partitionsForNextFetch chooses the partitions of a Fetch. Leaders take turns, and the partitions
 // that are furthest behind go first.
-func (s *scanner) nextReaders(previousLeader int32) []*partitionReader {
+func (s *scanner) partitionsForNextFetch(previousLeader int32) []*partitionReader {
 	readers := slices.DeleteFunc(slices.Clone(s.readers), func(r *partitionReader) bool { return !s.needsFetch(r) })
 	slices.SortStableFunc(readers, func(a, b *partitionReader) int {
 		return cmp.Or(cmp.Compare(uint32(a.Leader-previousLeader-1), uint32(b.Leader-previousLeader-1)), cmp.Compare(a.rank, b.rank))
@@ -263,7 +263,7 @@ func (s *scanner) page(count int) Page {
 			p.Failed = append(p.Failed, r.Log)
 			continue
 		}
-		passed := s.inScanOrder(r.at - r.from)
+		passed := s.sortKeyForDirection(r.at - r.from)
 		p.Passed, p.Ahead, p.Behind = p.Passed+passed, p.Ahead+s.offsetsLeft(r), p.Behind+r.End-r.Start-passed-s.offsetsLeft(r)
 	}
 	switch {
