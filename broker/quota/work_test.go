@@ -10,7 +10,7 @@ import (
 	"strandline/metadata/access"
 )
 
-// burn uses CPU time. The caller's Span keeps it on one thread.
+// burn uses CPU time. The caller's CPUSpan keeps it on one thread.
 func burn(d time.Duration) {
 	for end := threadTime() + d; threadTime() < end; {
 	}

@@ -260,7 +260,7 @@ func lineStart(data []byte, err error) int64 {
 	return int64(pos)
 }
 
-// Field is one named value of an Item.
+// Field is one named value of a DumpItem.
 type Field struct {
 	Name  string
 	Value any

@@ -311,7 +311,7 @@ func TestDumpOnAFailingDisk(t *testing.T) {
 	}
 }
 
-// TestWritesOnAFailingDisk: a write that failed leaves what Restore cuts, and
+// TestWritesOnAFailingDisk: a write that failed leaves what UndoFailedWrite cuts, and
 // counts for nothing.
 func TestWritesOnAFailingDisk(t *testing.T) {
 	crash := disktest.NewCrash(1)

@@ -121,7 +121,7 @@ func (v *Views) write(w http.ResponseWriter, status int, name string, data any) 
 // Mount serves the shared style sheet, script and icon.
 func Mount(mux *http.ServeMux) { layoutViews.Mount(mux) }
 
-// Mount serves the area's files other than templates under Static.
+// Mount serves the area's files other than templates under StaticPath.
 func (v *Views) Mount(mux *http.ServeMux) {
 	names, _ := fs.Glob(v.files, "*.*")
 	for _, name := range names {
