@@ -15,7 +15,7 @@ func TestLogAllowsEachKindOnceInAnInterval(t *testing.T) {
 		time.Sleep(time.Minute - 1)
 		require.False(t, l.Allow("a", time.Minute))
 		require.True(t, l.Allow("b", time.Minute))
-		time.Sleep(1)
+		time.Sleep(time.Nanosecond)
 		suppressed, ok := l.AllowWithCount("a", time.Minute)
 		require.True(t, ok)
 		require.Equal(t, 1, suppressed)
