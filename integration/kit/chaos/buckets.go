@@ -214,6 +214,9 @@ func (t *transactor) overtake(txn int32) error {
 // awaitBundles requires that the healed cluster writes through the bucket, whatever the
 // store did before.
 func (r *run) awaitBundles() {
+	if r.plan.BucketSettings(1)["bucket.write.adaptive.enable"] == "true" {
+		return // every producer may go direct, because each waits for its responses
+	}
 	c := r.cluster.(BucketCluster)
 	bundled, referenced := c.BundleUse()
 	r.await("waiting for bundles and references", func() error {
