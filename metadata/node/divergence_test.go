@@ -216,10 +216,14 @@ func TestSameTermWithOtherCommands(t *testing.T) {
 	onFarm(t, func(t *testing.T, f *farm, a, b, c *machine) {
 		all := restorables(a, b, c)
 		backUp(f, 0, all...)
+		// Refused connections would get the only broker fenced after a second, which an election can outlast.
+		f.net.Cut("m1", "m2")
+		f.net.Cut("m1", "m3")
 		f.up(c, b)
 		create(t, b.Node, "first")
 		first := b.Image().Meta()
 		b.stop()
+		f.net.RepairAll()
 		all[2].restore()
 		f.up(c, a)
 		create(t, a.Node, "second")

@@ -109,10 +109,10 @@ func (n *Node) AwaitQuorumLoss(ctx context.Context) {
 		died := n.live.deaths.next()
 		leader, changed := n.Controller()
 		switch {
+		case n.majorityImpossible(): // Raft names a dead leader until its timers expire
+			return
 		case leader != cluster.NoBroker:
 			timeout = nil
-		case n.majorityImpossible():
-			return
 		case timeout == nil:
 			timeout = time.After(leaderlessTimeout)
 		}

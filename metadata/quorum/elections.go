@@ -7,8 +7,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// maxElectionTimeoutDoublings is how many times the election timeout may double, which takes the default of 300 ms to about 10 s.
-const maxElectionTimeoutDoublings = 5
+// maxElectionTimeoutDoublings is how many times the election timeout may double, which takes the default of 500 ms to 8 s.
+const maxElectionTimeoutDoublings = 4
 
 // electionBackoff doubles the election timeout for each term in which this server is a candidate, until a leader is known. An
 // election round needs three fsyncs on the candidate and on each voter, so with slow disks a fixed timeout could expire before
@@ -17,7 +17,6 @@ type electionBackoff struct {
 	sync.Mutex // also serialises calls to raft.ReloadConfig
 	term       uint64
 	doublings  int
-	leads      bool
 }
 
 // increaseElectionBackoff is called when this server requests votes. It doubles the election timeout, once per term.
@@ -40,16 +39,6 @@ func (q *Quorum) resetElectionBackoff() {
 	}
 }
 
-// adjustHeartbeatRateForRole lowers the Raft heartbeat rate while this server is the leader, since heartbeats are the
-// main cost of an idle cluster. Raft derives the rate from the leader's own heartbeat timeout. The
-// followers' timeouts are unchanged, so they detect a lost leader just as quickly.
-func (q *Quorum) adjustHeartbeatRateForRole(leads bool) {
-	q.backoff.Lock()
-	defer q.backoff.Unlock()
-	q.backoff.leads = leads
-	_ = q.raft.ReloadConfig(q.reloadableConfigLocked()) // cannot fail, since no timeout is below the leader lease
-}
-
 func (q *Quorum) setElectionBackoffLocked(doublings int) {
 	q.backoff.doublings = doublings
 	c := q.raft.ReloadableConfig()
@@ -61,12 +50,10 @@ func (q *Quorum) electionTimeoutLocked() time.Duration {
 	return (q.cfg.Timers.Election + soleVoterTimeoutExtra) << q.backoff.doublings
 }
 
-// reloadableConfigLocked returns Raft's reloadable config, with timeouts for this server's current role and election backoff.
+// reloadableConfigLocked returns Raft's reloadable config, with timeouts for this server's election backoff.
 func (q *Quorum) reloadableConfigLocked() raft.ReloadableConfig {
 	c := q.raft.ReloadableConfig()
-	if c.HeartbeatTimeout = q.cfg.Timers.Heartbeat; q.backoff.leads {
-		c.HeartbeatTimeout += 2 * c.HeartbeatTimeout / 3
-	}
+	c.HeartbeatTimeout = q.cfg.Timers.Heartbeat
 	c.ElectionTimeout = max(q.electionTimeoutLocked(), c.HeartbeatTimeout)
 	return c
 }

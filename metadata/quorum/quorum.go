@@ -43,9 +43,10 @@ type RaftLogLimits struct {
 
 // The defaults of Config.Timers and Config.Limits.
 var (
+	// Raft sends a heartbeat every 50 to 100 ms, so these timers outlast a stall of 400 ms on a busy machine.
 	DefaultTimers = Timers{
-		Heartbeat: 300 * time.Millisecond, Election: 300 * time.Millisecond,
-		Lease: 250 * time.Millisecond, Commit: 25 * time.Millisecond,
+		Heartbeat: 500 * time.Millisecond, Election: 500 * time.Millisecond,
+		Lease: 500 * time.Millisecond, Commit: 25 * time.Millisecond,
 	}
 	DefaultRaftLogLimits = RaftLogLimits{
 		SnapshotBytes: 8 << 20, SnapshotEntries: 8192,
@@ -271,7 +272,6 @@ func (q *Quorum) runLeadershipAndSnapshots() {
 	for {
 		select {
 		case leader := <-q.notify:
-			q.adjustHeartbeatRateForRole(leader)
 			q.setLeadership(leader)
 		case <-q.due:
 			select {
