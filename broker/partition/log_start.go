@@ -294,7 +294,7 @@ func (p *Partition) Sweep() (next time.Time, err error) {
 		return due.Never, nil
 	}
 	if settings.Tiered && max(p.readableRemoteEndOffset(), p.log.StartOffset()) < p.remoteEnd() {
-		next = now // poll again, because OnChange is not called when the check of the remote objects finishes
+		next = due.Poll // OnChange is not called when the check of the remote objects finishes
 	}
 	removal, err := p.log.DeleteExpiredFiles(now)
 	return due.Earliest(next, removal), p.handleLogError(err)

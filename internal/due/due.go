@@ -4,7 +4,8 @@
 // Each task has a Queue. A partition is in it once it has changed, or once the time has
 // come that the task returned from its last check. So a check must return every time at which its
 // outcome may differ although the partition has not changed. A check that has failed, or
-// waits for something that reports no change, returns the current time.
+// waits for something that reports no change, returns the current time, or Poll if thousands
+// of partitions may wait like that.
 //
 // Goroutines: none.
 package due
@@ -88,6 +89,13 @@ func (b *ChangeFeed) distributeChanges() {
 	}
 }
 
+// Work on N partitions takes a time that grows with N, so polling all of them in each round would cost
+// N². Beyond promptPollsMax polled partitions, each one therefore delays further polls by pollSpacing.
+const (
+	promptPollsMax = 1000
+	pollSpacing    = 500 * time.Microsecond
+)
+
 // Queue holds the partitions that one task has to look at, now or later.
 type Queue struct {
 	feed    *ChangeFeed
@@ -100,6 +108,7 @@ type Queue struct {
 	timers  timerHeap
 	timerOf map[cluster.TopicPartition]*timer
 	visited int64
+	polled  int // the timers that stand for a poll
 }
 
 // Add makes a partition due at the next Visit. Any goroutine may call it.
@@ -110,7 +119,7 @@ func (q *Queue) Add(tp cluster.TopicPartition) {
 }
 
 // Visit calls check once for each partition that is due, in any order, including partitions deleted since. check returns the
-// partition's next due time, or Never; a past time makes it due at the next Visit. Calls of Visit must not overlap.
+// partition's next due time, or Never; a time before now means Poll. Calls of Visit must not overlap.
 func (q *Queue) Visit(now time.Time, check func(cluster.TopicPartition) time.Time) {
 	select {
 	case <-q.changed:
@@ -122,7 +131,7 @@ func (q *Queue) Visit(now time.Time, check func(cluster.TopicPartition) time.Tim
 	q.visited = now.UnixMilli()
 	for len(q.timers) > 0 && (setBack || q.timers[0].at <= q.visited) {
 		tp := q.timers[0].tp
-		q.setTimer(tp, Never)
+		q.setTimer(tp, Never, false)
 		q.Add(tp)
 	}
 	q.mu.Lock()
@@ -134,10 +143,13 @@ func (q *Queue) Visit(now time.Time, check func(cluster.TopicPartition) time.Tim
 	for i := range all {
 		tp := all[(start+i)%len(all)]
 		at := check(tp)
-		if !at.IsZero() {
+		poll := !at.IsZero() && at.Before(now)
+		if poll {
+			at = now.Add(time.Duration(max(q.polled-promptPollsMax, 0)) * pollSpacing)
+		} else if !at.IsZero() {
 			at = now.Add(at.Sub(now)) // rebase a monotonic time on now, in case the wall clock has jumped
 		}
-		q.setTimer(tp, at)
+		q.setTimer(tp, at, poll)
 	}
 }
 
@@ -164,23 +176,33 @@ func (q *Queue) WaitUntilDue(ctx context.Context, now time.Time, maxWait time.Du
 func (q *Queue) signal() { chans.Signal(q.changed) }
 
 // setTimer replaces a partition's timer.
-func (q *Queue) setTimer(tp cluster.TopicPartition, at time.Time) {
-	switch t := q.timerOf[tp]; {
+func (q *Queue) setTimer(tp cluster.TopicPartition, at time.Time, poll bool) {
+	t := q.timerOf[tp]
+	if t != nil && t.poll {
+		q.polled--
+	}
+	if poll {
+		q.polled++
+	}
+	switch {
 	case t == nil && at.IsZero():
 	case t == nil:
-		q.timerOf[tp] = &timer{tp: tp, at: at.UnixMilli()}
+		q.timerOf[tp] = &timer{tp: tp, at: at.UnixMilli(), poll: poll}
 		heap.Push(&q.timers, q.timerOf[tp])
 	case at.IsZero():
 		heap.Remove(&q.timers, t.index)
 		delete(q.timerOf, tp)
 	default:
-		t.at = at.UnixMilli()
+		t.at, t.poll = at.UnixMilli(), poll
 		heap.Fix(&q.timers, t.index)
 	}
 }
 
 // Never is the zero time. A check returns it if the partition needs no further check until it changes.
 var Never time.Time
+
+// Poll makes a partition due at the next Visit, or later while the queue polls more than promptPollsMax.
+var Poll = time.Unix(0, 0)
 
 // Earliest returns the earliest of the times that is not Never.
 func Earliest(times ...time.Time) (first time.Time) {
@@ -195,6 +217,7 @@ func Earliest(times ...time.Time) (first time.Time) {
 type timer struct {
 	tp    cluster.TopicPartition
 	at    int64
+	poll  bool
 	index int
 }
 

@@ -81,6 +81,34 @@ func TestQueueAgreesWithAScan(t *testing.T) {
 	}
 }
 
+func TestPollsCostTheSameForAnyNumberOfPartitions(t *testing.T) {
+	const seconds, perSecond = 60, int(time.Second / pollSpacing)
+	for _, count := range []int{promptPollsMax, 5000, 50_000} {
+		q, polls := new(ChangeFeed).NewQueue(), map[int32]int{}
+		for n := range count {
+			q.Add(partition(n))
+		}
+		visit(q, epoch, Poll)
+		total := 0
+		for s := range seconds {
+			for _, n := range visit(q, epoch.Add(time.Duration(s+1)*time.Second), Poll) {
+				polls[n]++
+				total++
+			}
+		}
+		require.Len(t, polls, count, "none is left out")
+		require.GreaterOrEqual(t, total/seconds, promptPollsMax, count)
+		require.LessOrEqual(t, total/seconds, 2*perSecond, count)
+
+		q.Add(partition(0))
+		now := epoch.Add(seconds * time.Second)
+		require.Contains(t, visit(q, now, now), int32(0), "a change does not wait")
+		require.Contains(t, visit(q, now, Never), int32(0), "nor does the current time")
+		visit(q, now.Add(time.Hour), Never)
+		require.Zero(t, q.polled)
+	}
+}
+
 func TestRestEndsWithAChangeOrATimer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var b ChangeFeed

@@ -28,6 +28,11 @@ func (s *Set) Add(tp cluster.TopicPartition) {
 
 // Sorted returns the members in the order of Compare.
 func (s *Set) Sorted() (all []cluster.TopicPartition) {
+	count := 0
+	for _, members := range s.blocks {
+		count += bits.OnesCount64(members)
+	}
+	all = slices.Grow(all, count)
 	for _, first := range slices.SortedFunc(maps.Keys(s.blocks), Compare) {
 		for rest := s.blocks[first]; rest != 0; rest &= rest - 1 {
 			all = append(all, cluster.TopicPartition{Topic: first.Topic, Partition: first.Partition + int32(bits.TrailingZeros64(rest))})

@@ -125,7 +125,7 @@ func (k *Writer) sealIfDue(r Replica, epoch cluster.LeaderEpoch, lag time.Durati
 	tp, now := r.TopicPartition(), k.cfg.Now()
 	if r.CheckWritable() != nil {
 		delete(k.leaderships, tp)
-		return now
+		return due.Poll
 	}
 	s, t := r.Status(), k.leaderships[tp]
 	if t == nil || t.epoch != epoch {
