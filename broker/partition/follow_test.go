@@ -109,6 +109,37 @@ func TestExpansionOfUnknownOutcomeCountsUntilItIsSettled(t *testing.T) {
 	})
 }
 
+// After a failover, thousands of partitions wait for a follower or for the controller at once.
+func TestISRChecksDoNotPoll(t *testing.T) {
+	withTrio(t, testSettings(), func(t *testing.T, c *trio, a, b, z *member) {
+		c.fetch(1, b)
+		c.checkISR(a)
+		require.Equal(t, time.Now().Add(testLag), a.nextCheck, "a member has not fetched")
+
+		c.wait(testLag + 1)
+		c.checkISR(a)
+		require.Zero(t, a.nextCheck, "the proposal is under way")
+		c.takeProposal().Done(context.DeadlineExceeded)
+		c.checkISR(a)
+		c.wait(isrProposalBackoff)
+		c.checkISR(a)
+		require.NoError(t, c.decide(c.takeProposal()))
+
+		b.changed.Store(false)
+		c.tellAll()
+		require.Equal(t, []cluster.BrokerID{a.id, b.id}, b.Role().ISR)
+		require.False(t, b.changed.Load(), "another follower's lag gives this one no work")
+		c.checkISR(a)
+		require.Zero(t, a.nextCheck)
+
+		c.wait(isrExpandBackoff)
+		c.fetch(1, z)
+		require.Len(t, c.proposals, 1)
+		c.checkISR(a)
+		require.Zero(t, a.nextCheck, "the expansion is under way")
+	})
+}
+
 func TestFollowersWakeOnAppendsAndConsumersOnTheWatermark(t *testing.T) {
 	withTrio(t, testSettings(), func(t *testing.T, c *trio, a, b, z *member) {
 		consumer, follower := NewWaiter(), NewFollowerWaiter()

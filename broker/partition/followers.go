@@ -83,8 +83,9 @@ func (p *Partition) recordFollowerFetch(r *role, req ReadRequest, tombstonesRemo
 	}
 	var proposal *ISRProposal
 	if !f.countsForHighWatermark() {
-		proposal = p.nextISRProposalLocked(current, nil, time.Now())
-		p.cfg.OnChange()
+		if proposal = p.nextISRProposalLocked(current, nil, time.Now()); proposal == nil { // a proposal's outcome calls OnChange
+			p.cfg.OnChange()
+		}
 	} else if moved {
 		p.advanceWatermarksLocked(current)
 	}
@@ -111,8 +112,8 @@ func (p *Partition) validateFollowerFetch(f *follower, req ReadRequest, electabl
 	return nil
 }
 
-// CheckISR proposes removing followers that lag by more than lagMax from the ISR, and retries failed proposals. Call it several
-// times per lagMax, with a monotonic time. A follower that has all records stays in sync without fetching, except in a bucket
+// CheckISR proposes removing followers that lag by more than lagMax from the ISR, and retries failed proposals. now must
+// be monotonic. A follower that has all records stays in sync without fetching, except in a bucket
 // topic. The next check is due at the returned time, or earlier if Config.OnChange is called.
 func (p *Partition) CheckISR(now time.Time, lagMax time.Duration) (next time.Time) {
 	if r := p.role.Load(); !r.leading || len(r.Replicas) == 1 || p.checkOnline() != nil {
@@ -126,9 +127,8 @@ func (p *Partition) CheckISR(now time.Time, lagMax time.Duration) (next time.Tim
 		if p.settings.Load().Bucket {
 			late, next = p.mu.sync.addSilentFollowers(late, lagMax, now), now.Add(min(lagMax/10, FollowerReadEvery/2))
 		}
-		if proposal = p.nextISRProposalLocked(r, late, now); !p.mu.sync.suspendChecksIfIdle(log) {
-			next = now
-		}
+		proposal = p.nextISRProposalLocked(r, late, now)
+		next = due.Earliest(next, p.mu.sync.scheduleCheck(log, lagMax))
 	}
 	p.mu.Unlock()
 	p.sendISRProposal(proposal)
@@ -175,6 +175,7 @@ func (p *Partition) nextISRProposalLocked(r *role, lagging []cluster.BrokerID, n
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		p.mu.sync.proposalFailed(r.LeaderEpoch, r.PartitionEpoch, time.Now())
+		p.cfg.OnChange()
 	}
 	return &ISRProposal{Partition: p.cfg.TopicPartition, LeaderEpoch: r.LeaderEpoch, PartitionEpoch: r.PartitionEpoch, ISR: isr, Epochs: epochs, Done: done}
 }

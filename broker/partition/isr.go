@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"strandline/internal/cluster"
+	"strandline/internal/due"
 )
 
 const (
@@ -62,7 +63,7 @@ type isrTracker struct {
 	waiting   bool
 	failedAt  time.Time
 	checkedAt time.Time // when addSilentFollowers last ran
-	// idle is true if ISR checks are suspended, because their result cannot change until the partition does.
+	// idle is true if, at the last check, the high watermark waited for no follower.
 	idle bool
 }
 
@@ -139,7 +140,7 @@ func (s *isrTracker) replicatedOffset(leaderEnd cluster.Offset) cluster.Offset {
 func (s *isrTracker) laggingFollowers(log leaderOffsets, lagMax time.Duration, now time.Time) (late []cluster.BrokerID) {
 	for i := range s.followers {
 		f := &s.followers[i]
-		if s.idle { // no follower lagged while the checks were suspended
+		if s.idle { // no follower has lagged since, or a check would have been due
 			f.targetSetAt = now
 		}
 		if f.end != f.checkedEnd {
@@ -150,27 +151,41 @@ func (s *isrTracker) laggingFollowers(log leaderOffsets, lagMax time.Duration, n
 		if f.hasFetched && f.end >= f.catchUpTarget {
 			f.catchUpTarget, f.targetSetAt = log.end, now
 		}
-		lag := now.Sub(f.targetSetAt)
-		if f.inSync && (lag > lagMax || lag > belowWatermarkTimeout && f.hasFetched && f.end < log.highWatermark) {
+		if f.inSync && now.Sub(f.targetSetAt) > f.allowedLag(log, lagMax) {
 			late = append(late, f.id)
 		}
 	}
 	return late
 }
 
-// suspendChecksIfIdle reports whether ISR checks can be suspended: no member lacks a record, no other
-// follower could join, and no proposal or copy is under way.
-func (s *isrTracker) suspendChecksIfIdle(log leaderOffsets) bool {
-	s.idle = !s.waiting && !slices.ContainsFunc(s.followers, func(f follower) bool {
-		if f.proposed || f.end < f.copyUntil {
-			return true
+// scheduleCheck returns when a check can have a new outcome, unless a follower moves, the log or the role changes,
+// or a proposal fails. Each of those makes a check due by itself.
+func (s *isrTracker) scheduleCheck(log leaderOffsets, lagMax time.Duration) (next time.Time) {
+	s.idle = true
+	for i := range s.followers {
+		f := &s.followers[i]
+		behind := f.countsForHighWatermark() && (!f.hasFetched || f.end < log.end)
+		s.idle = s.idle && !behind
+		if f.end < f.copyUntil {
+			next = due.Earliest(next, f.movedAt.Add(lagMax))
 		}
-		if f.inSync {
-			return !f.hasFetched || f.end < log.end
+		switch {
+		case s.waiting: // no other proposal can be sent
+		case f.proposed, !f.inSync && f.caughtUp(log): // held back by a back-off, or by the follower's registration
+			next = due.Poll
+		case behind:
+			next = due.Earliest(next, f.targetSetAt.Add(f.allowedLag(log, lagMax)))
 		}
-		return f.caughtUp(log)
-	})
-	return s.idle
+	}
+	return next
+}
+
+// allowedLag returns how long the follower may take to reach catchUpTarget.
+func (f *follower) allowedLag(log leaderOffsets, lagMax time.Duration) time.Duration {
+	if f.hasFetched && f.end < log.highWatermark {
+		return min(lagMax, belowWatermarkTimeout)
+	}
+	return lagMax
 }
 
 // addSilentFollowers appends the ISR members that have stopped fetching to lagging. With write.path=bucket, clients are

@@ -75,8 +75,10 @@ func (s *storm) step(m *member) {
 	case n < 87:
 		s.control()
 	case n < 91:
-		time.Sleep(time.Duration(s.rng.Int64N(int64(testLag / 2))))
-		m.CheckISR(time.Now(), testLag)
+		for range 3 {
+			time.Sleep(time.Duration(s.rng.Int64N(int64(testLag / 6))))
+			s.checkISR(m)
+		}
 	case n < 93:
 		s.elect(s.anyInSync(), s.state.ISR...)
 	case n < 95:

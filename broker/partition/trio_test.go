@@ -55,6 +55,9 @@ type member struct {
 	full  bool
 	// arrive applies the answer that is on its way, if there is one.
 	arrive func() error
+	// changed is set by OnChange, and nextCheck by checkISR.
+	changed   atomic.Bool
+	nextCheck time.Time
 
 	saving sync.Mutex
 	saved  Checkpoints // durable
@@ -94,12 +97,21 @@ func (c *trio) open(m *member, crash *disktest.Crash, saved Checkpoints) {
 	m.Partition = New(Config{
 		TopicPartition: testTP, Topic: "t", Self: m.id, Settings: c.settings, Log: log, HighWatermark: saved.HighWatermark,
 		Checkpoint: m, Lower: m.lower, ISR: c, Counters: &c.counters, Logger: slog.New(&c.alarms), DiskFull: func() bool { return m.full },
+		OnChange: func() { m.changed.Store(true) },
 		Broker: func(id cluster.BrokerID) (cluster.BrokerEpoch, bool) {
 			c.epochs.Lock()
 			defer c.epochs.Unlock()
 			return c.members[id].epoch, true
 		},
 	})
+}
+
+// checkISR checks a member's ISR, and requires that only a check that was due makes a proposal.
+func (c *trio) checkISR(m *member) {
+	isDue := m.changed.Swap(false) || !m.nextCheck.IsZero() && !m.nextCheck.After(time.Now())
+	before := len(c.proposals)
+	m.nextCheck = m.CheckISR(time.Now(), testLag)
+	require.True(c.t, isDue || len(c.proposals) == before, "nothing would have made this check")
 }
 
 func (m *member) Persist(_ context.Context, _ cluster.TopicPartition, start cluster.Offset) error {
