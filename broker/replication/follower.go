@@ -59,6 +59,17 @@ type follower struct {
 	leaderMark cluster.Offset // the high watermark in the last answer; NoOffset before the first
 }
 
+// startWithoutWaiting does the work of start, unless that could block. A goroutine for each of thousands of new followers
+// would delay the process's other goroutines, Raft's heartbeats among them.
+func (p *follower) startWithoutWaiting() bool {
+	busy := len(p.applyLock) > 0 // the follower that p replaces is cancelled, so it applies no further response
+	if busy || p.replica.ShouldRestartFromTier() || p.refreshPosition() != nil || p.position.Unsynced || !p.throttleAllowsFetch() {
+		return false
+	}
+	p.fetcher.enqueue(p)
+	return true
+}
+
 // start finds the follower's first fetch position.
 func (p *follower) start() {
 	p.applyLock <- struct{}{}

@@ -138,7 +138,9 @@ func (m *Manager) followLocked(replica Partition, leader cluster.BrokerID, epoch
 	p.copy = m.cfg.Throttles.FollowerThrottle(p.tp)
 	p.ctx, p.cancel = context.WithCancel(f.ctx)
 	m.followers[p.tp] = p
-	m.wg.Go(p.start)
+	if !p.startWithoutWaiting() {
+		m.wg.Go(p.start)
+	}
 }
 
 func (m *Manager) unfollowLocked(tp cluster.TopicPartition) {
