@@ -73,6 +73,9 @@ func (m *Manager) apply(w changeBatch) {
 	todo := m.planChanges(img, w)
 	m.removeReplicas(img, todo.remove)
 	m.hostReplicas(img, todo.host)
+	for _, tp := range w.reconfigured.Sorted() {
+		m.hosted.changes.Touch(tp) // writes may have been withheld or allowed again
+	}
 	if len(todo.remove)+len(todo.host) > 0 {
 		m.Compaction.stale.Store(true)
 	}
@@ -264,7 +267,6 @@ func (m *Manager) hostReplica(img *image.Image, w assignedReplica) error {
 	if *w.settings != r.p.Settings() {
 		r.p.SetConfig(*w.settings)
 	}
-	m.hosted.changes.Touch(w.tp) // writes may have been withheld or allowed again
 	return m.applyLatestRole(r)
 }
 

@@ -10,6 +10,8 @@ import (
 
 	"strandline/internal/cluster"
 	"strandline/internal/disk/disktest"
+	"strandline/internal/due"
+	"strandline/metadata/command"
 )
 
 // TestCreationWaitsForNoDisk makes many partitions without a sync for each, and
@@ -74,6 +76,28 @@ func TestEveryReplicaIsSwept(t *testing.T) {
 		synctest.Wait()
 		for i := range int32(many) {
 			require.Equal(t, cluster.Offset(1), n.get(topic, i).FlushedOffset())
+		}
+		n.stop()
+	})
+}
+
+// Both holds give a topic the same settings, but only one withholds its writes.
+func TestChangeOfATopicMakesItsReplicasDue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctl := newController(t)
+		n := startNode(t, disktest.NewCrash(1), ctl, nil, "/a")
+		n.activate()
+		topic := ctl.create("held", 3, nil)
+		queue := n.m.Queue()
+		for _, hold := range []cluster.RecoveryHold{cluster.HoldOffline, cluster.HoldDeletion} {
+			ctl.apply(command.TopicHeld{Topic: topic, Hold: hold})
+			synctest.Wait()
+			visited := 0
+			queue.Visit(time.Now(), func(cluster.TopicPartition) time.Time {
+				visited++
+				return due.Never
+			})
+			require.Equal(t, 3, visited)
 		}
 		n.stop()
 	})

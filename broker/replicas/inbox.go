@@ -18,11 +18,7 @@ type changeInbox struct {
 	kick chan struct{} // cap 1
 
 	mu      sync.Mutex
-	img     *image.Image
-	all     bool // reconcile every replica, not only the changed ones
-	changed due.Set
-	remote  map[cluster.TopicPartition]struct{}
-	offline []replicaFailure
+	pending changeBatch
 }
 
 // replicaFailure is a replica that went offline.
@@ -50,38 +46,42 @@ func (w changeBatch) affectedReplicas(hosted *registry) (some []*replica) {
 // changeBatch is one batch of changes for the applier.
 type changeBatch struct {
 	img     *image.Image // nil if the image has not changed
-	all     bool
+	all     bool         // reconcile every replica, not only the changed ones
 	changed due.Set
-	remote  map[cluster.TopicPartition]struct{}
-	offline []replicaFailure
+	// reconfigured has the partitions in changed whose topic has changed as a whole.
+	reconfigured due.Set
+	remote       map[cluster.TopicPartition]struct{}
+	offline      []replicaFailure
 }
 
-func (b *changeInbox) update(fn func()) {
+func (b *changeInbox) update(fn func(*changeBatch)) {
 	b.mu.Lock()
-	fn()
+	fn(&b.pending)
 	b.mu.Unlock()
 	chans.Signal(b.kick)
 }
 
 // onImage queues the changes of a new metadata image.
 func (b *changeInbox) onImage(img *image.Image, d *image.Delta) {
-	b.update(func() {
-		b.img = img
+	b.update(func(w *changeBatch) {
+		w.img = img
 		for _, t := range d.Topics {
 			topic := t.Topic()
 			for _, n := range t.Partitions {
-				b.changed.Add(cluster.TopicPartition{Topic: topic.ID, Partition: n})
+				w.changed.Add(cluster.TopicPartition{Topic: topic.ID, Partition: n})
 			}
 			if t.New == nil || t.Configs {
 				for n := range topic.Partitions {
-					b.changed.Add(cluster.TopicPartition{Topic: topic.ID, Partition: int32(n)})
+					tp := cluster.TopicPartition{Topic: topic.ID, Partition: int32(n)}
+					w.changed.Add(tp)
+					w.reconfigured.Add(tp)
 				}
 			}
 		}
 		// Recheck every replica: a change of its own registration may fence or unfence this broker, and
 		// a changed broker config affects the settings of every topic.
 		if slices.ContainsFunc(d.Brokers, b.concernsSelf) || d.BrokerConfigsChanged() {
-			b.all = true
+			w.all = true
 		}
 	})
 }
@@ -92,24 +92,24 @@ func (b *changeInbox) concernsSelf(c image.BrokerChange) bool {
 
 // onCatalogChange queues a partition whose entry in the catalog of remote segments has changed.
 func (b *changeInbox) onCatalogChange(tp cluster.TopicPartition) {
-	b.update(func() {
-		if b.remote == nil {
-			b.remote = map[cluster.TopicPartition]struct{}{}
+	b.update(func(w *changeBatch) {
+		if w.remote == nil {
+			w.remote = map[cluster.TopicPartition]struct{}{}
 		}
-		b.remote[tp] = struct{}{}
+		w.remote[tp] = struct{}{}
 	})
 }
 
-func (b *changeInbox) markAllChanged() { b.update(func() { b.all = true }) }
+func (b *changeInbox) markAllChanged() { b.update(func(w *changeBatch) { w.all = true }) }
 
 func (b *changeInbox) addFailure(tp cluster.TopicPartition, err error) {
-	b.update(func() { b.offline = append(b.offline, replicaFailure{tp, err}) })
+	b.update(func(w *changeBatch) { w.offline = append(w.offline, replicaFailure{tp, err}) })
 }
 
 func (b *changeInbox) take() changeBatch {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	w := changeBatch{img: b.img, all: b.all, changed: b.changed, remote: b.remote, offline: b.offline}
-	b.img, b.all, b.changed, b.remote, b.offline = nil, false, due.Set{}, nil, nil
+	w := b.pending
+	b.pending = changeBatch{}
 	return w
 }

@@ -8,6 +8,7 @@ import (
 
 	"strandline/broker/storage/logdir"
 	"strandline/internal/cluster"
+	"strandline/metadata/config"
 	"strandline/metadata/image"
 )
 
@@ -53,10 +54,13 @@ func (m *Manager) openAll(ctx context.Context) error {
 		}
 	}
 	var hosted []folder
+	settings := map[cluster.TopicID]*config.Topic{}
 	for _, f := range found {
 		topic, p, ok := img.Partition(f.TopicPartition())
 		if ok && slices.Contains(p.Replicas, m.self) && topic.Name == f.Key.Topic {
-			hosted = append(hosted, f)
+			if hosted = append(hosted, f); settings[topic.ID] == nil {
+				settings[topic.ID] = new(m.settings.topic(img, topic))
+			}
 		} else if err := m.unknownTopicIDError(img, f); err != nil {
 			m.damaged = append(m.damaged, damagedFolder{f, err})
 		} else {
@@ -67,8 +71,7 @@ func (m *Manager) openAll(ctx context.Context) error {
 		if ctx.Err() != nil || m.ctx.Err() != nil {
 			return
 		}
-		topic, _ := img.TopicByID(hosted[i].Meta.Topic)
-		m.openReplica(m.settings.topic(img, topic), hosted[i], openExistingFolder)
+		m.openReplica(*settings[hosted[i].Meta.Topic], hosted[i], openExistingFolder)
 		m.hook(StepStartupRecovery)
 	})
 	m.registerDamagedReplicas(img)

@@ -1,7 +1,6 @@
 package logdir
 
 import (
-	"bufio"
 	"bytes"
 	"encoding/hex"
 	"errors"
@@ -111,9 +110,8 @@ func parsePartitionMeta(data []byte) (PartitionMeta, error) {
 	if err := verifyChecksum(data); err != nil {
 		return m, err
 	}
-	lines := bufio.NewScanner(bytes.NewReader(data))
-	for lines.Scan() {
-		key, value, _ := strings.Cut(lines.Text(), ":")
+	for line := range strings.Lines(string(data)) {
+		key, value, _ := strings.Cut(line, ":")
 		value = strings.TrimSpace(value)
 		switch key {
 		case "topic_id":
@@ -139,7 +137,7 @@ func parsePartitionMeta(data []byte) (PartitionMeta, error) {
 	if m.Topic.IsZero() {
 		return m, fmt.Errorf("%w: no topic id", ErrBadPartitionMeta)
 	}
-	return m, lines.Err()
+	return m, nil
 }
 
 // NewFolder returns a Folder value for a partition in d. It creates nothing on disk.
