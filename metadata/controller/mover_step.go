@@ -25,7 +25,7 @@ const (
 )
 
 // replicaMoveTick holds the working state while one tick starts and cancels replica moves. Its slices are shared with the image, so they
-// must be replaced and never modified in place.
+// must be replaced and never modified in place. The exception is Moving, which pruneRunningMoves has copied.
 type replicaMoveTick struct {
 	request.Movement
 	c         *Controller
@@ -120,12 +120,7 @@ func (d *partitionDraft) cancelMove(originalReplicas []cluster.BrokerID) bool {
 // startMoves starts planned moves within the concurrency limits, and returns those that must wait.
 func (s *replicaMoveTick) startMoves(planned []placement.Move) []placement.Move {
 	head := planned[:min(len(planned), maxMovesExaminedPerTick)]
-	var waiting []placement.Move
-	for _, move := range head {
-		if !s.tryStartMove(move) {
-			waiting = append(waiting, move)
-		}
-	}
+	waiting := slices.DeleteFunc(head, s.tryStartMove)
 	rest := planned[len(head)-len(waiting):]
 	copy(rest, waiting)
 	return rest
@@ -154,12 +149,12 @@ func (s *replicaMoveTick) tryStartMove(move placement.Move) bool {
 	case s.changeSet().load.reserveReplicas(move.Topic, without(move.Target, d.Replicas)) != nil: // a target broker has reached its limit since the plan
 		return true
 	case at >= 0:
-		entry.From, s.Moving = s.Moving[at].From, slices.Concat(s.Moving[:at], s.Moving[at+1:])
+		entry.From, s.Moving = s.Moving[at].From, slices.Delete(s.Moving, at, at+1)
 	}
 	d.moveTo(move.Target)
 	s.changeSet().add(d)
 	if d.Reassigning() {
-		s.Moving = append(slices.Clip(s.Moving), entry)
+		s.Moving = append(s.Moving, entry)
 		s.countRunningReplicaCopies(d)
 	}
 	return true
