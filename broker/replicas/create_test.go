@@ -12,6 +12,7 @@ import (
 	"strandline/internal/disk/disktest"
 	"strandline/internal/due"
 	"strandline/metadata/command"
+	"strandline/metadata/image"
 )
 
 // TestCreationWaitsForNoDisk makes many partitions without a sync for each, and
@@ -88,6 +89,7 @@ func TestChangeOfATopicMakesItsReplicasDue(t *testing.T) {
 		n := startNode(t, disktest.NewCrash(1), ctl, nil, "/a")
 		n.activate()
 		topic := ctl.create("held", 3, nil)
+		ctl.apply(command.FeatureSet{Name: image.VersionFeature, Level: image.CompactionLevel})
 		queue := n.m.Queue()
 		for _, hold := range []cluster.RecoveryHold{cluster.HoldOffline, cluster.HoldDeletion} {
 			ctl.apply(command.TopicHeld{Topic: topic, Hold: hold})
