@@ -149,7 +149,8 @@ func (s *replicaMoveTick) tryStartMove(move placement.Move) bool {
 	case s.changeSet().load.reserveReplicas(move.Topic, without(move.Target, d.Replicas)) != nil: // a target broker has reached its limit since the plan
 		return true
 	case at >= 0:
-		entry.From, s.Moving = s.Moving[at].From, slices.Delete(s.Moving, at, at+1)
+		entry.From = s.Moving[at].From
+		s.Moving = slices.Delete(s.Moving, at, at+1)
 	}
 	d.moveTo(move.Target)
 	s.changeSet().add(d)

@@ -104,6 +104,21 @@ func TestSmallPartitionsMoveManyAtATime(t *testing.T) {
 	require.Len(t, f.status().Moving, maxConcurrentCopiesPerBroker)
 }
 
+func TestRedirectedMoveKeepsItsOrigin(t *testing.T) {
+	f := grown(t)
+	f.join(5)
+	before, _ := f.img.Topic("t")
+	for _, id := range []cluster.BrokerID{1, 2} {
+		f.must(request.Drain{Broker: id, Sizes: request.Sizes{}})
+		f.wait(2 * time.Second)
+		require.Len(t, f.status().Moving, 24)
+		for _, move := range f.status().Moving {
+			require.Equal(t, before.Partitions[move.Partition.Partition].Replicas, move.From)
+			require.NotContains(t, move.To, id)
+		}
+	}
+}
+
 func TestNewControllerAsksForSizesUntilItHasThem(t *testing.T) {
 	f := grown(t)
 	f.must(request.Drain{Broker: 1, Sizes: request.Sizes{}})
