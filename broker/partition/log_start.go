@@ -294,7 +294,12 @@ func (p *Partition) Sweep() (next time.Time, err error) {
 		return due.Never, nil
 	}
 	if settings.Tiered && max(p.readableRemoteEndOffset(), p.log.StartOffset()) < p.remoteEnd() {
-		next = due.Poll // OnChange is not called when the check of the remote objects finishes
+		// OnChange is not called when the check of the remote objects finishes. A late poll must not delay flush.ms or segment.ms.
+		if !next.IsZero() && next.Sub(now) < time.Minute {
+			next = now
+		} else {
+			next = due.Poll
+		}
 	}
 	removal, err := p.log.DeleteExpiredFiles(now)
 	return due.Earliest(next, removal), p.handleLogError(err)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -11,6 +12,7 @@ import (
 	"strandline/broker/storage/locallog"
 	"strandline/internal/cluster"
 	"strandline/internal/disk/disktest"
+	"strandline/internal/due"
 )
 
 // tieredLog returns a replica with one sealed segment of ten records for each epoch
@@ -133,4 +135,26 @@ func TestPowerLossDuringARestartFromTheTier(t *testing.T) {
 			f.requireContinuesTier()
 		}
 	}
+}
+
+// uncheckedRemote has not found any of its objects in the store yet.
+type uncheckedRemote struct{ *fakeRemote }
+
+func (uncheckedRemote) ReachableEnd(cluster.TopicPartition, cluster.Offset) cluster.Offset { return 0 }
+
+func TestWaitForTheStoreDelaysNoFlush(t *testing.T) {
+	f := tieredLog(t, 1)
+	f.remote.publish(t, f.p, f.p.Status().Segments[0])
+	f.p.cfg.Remote = uncheckedRemote{f.remote}
+	settings := f.p.Settings()
+	settings.FlushInterval, settings.ProducerIDExpiration = time.Second, time.Hour
+	f.p.SetConfig(settings)
+	next, err := f.p.Sweep()
+	require.NoError(t, err)
+	require.Equal(t, due.Poll, next)
+
+	f.append(f.batch(1))
+	next, err = f.p.Sweep()
+	require.NoError(t, err)
+	require.Equal(t, f.now, next)
 }
