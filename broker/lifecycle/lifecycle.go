@@ -138,7 +138,7 @@ func (l *Lifecycle) run() {
 
 // sendNextRequest sends one registration or heartbeat and handles the response.
 func (l *Lifecycle) sendNextRequest() (wait time.Duration, more bool) {
-	beat := request.Heartbeat{CaughtUpTo: l.cfg.AppliedIndex(), OfflineDirs: l.cfg.OfflineDirs(), Condition: l.healthToReport(), Unreached: l.UnreachableBrokers()}
+	beat := request.Heartbeat{CaughtUpTo: l.cfg.AppliedIndex(), OfflineDirs: l.cfg.OfflineDirs(), Condition: l.healthToReport(), Unreached: l.unreachedBrokers()}
 	if l.cfg.Cordoned != nil {
 		beat.Cordoned = l.cfg.Cordoned()
 	}

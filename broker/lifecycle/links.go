@@ -1,58 +1,78 @@
 package lifecycle
 
 import (
+	"cmp"
 	"context"
 	"sync"
+	"time"
 
 	"strandline/internal/cluster"
 )
 
-// missedPingsMax is how many pings in a row a broker may miss before it counts as unreached.
-const missedPingsMax = 2
+const (
+	// missedPingsMax is how many pings in a row a broker may miss before it counts as unreached.
+	missedPingsMax = 2
+	// recheckTimeout bounds the pings of UnreachableBrokers. It is well below the timeout of a status call.
+	recheckTimeout = 500 * time.Millisecond
+)
 
 // pingBrokers pings the other unfenced brokers four times per session timeout. Replication traffic is no substitute: followers
 // stop dialling a broker that leads no partitions, and would not notice that it is reachable again.
 func (l *Lifecycle) pingBrokers() {
-	missed := map[cluster.BrokerID]int{}
-	for {
-		every := l.lease.Load().session / 4
-		if every == 0 {
-			every = l.cfg.HeartbeatEvery
-		}
-		round, cancel := context.WithTimeout(l.ctx, every)
-		brokers := l.cfg.Cluster.Image().Brokers()
-		failed := make([]bool, len(brokers))
-		var pings sync.WaitGroup
-		for i, b := range brokers {
+	missed := map[cluster.BrokerEpoch]int{} // by epoch, so that a restarted broker begins without misses
+	for l.ctx.Err() == nil {
+		round, cancel := context.WithTimeout(l.ctx, cmp.Or(l.lease.Load().session/4, l.cfg.RequestTimeout/2))
+		img := l.cfg.Cluster.Image()
+		var others, unreached []cluster.BrokerID
+		for _, b := range img.Brokers() {
 			if !b.Fenced && b.ID != l.cfg.Registration.Broker {
-				pings.Go(func() { failed[i] = !l.cfg.Ping(round, b.ID) })
+				others = append(others, b.ID)
 			}
 		}
-		pings.Wait()
-		before, unreached := missed, []cluster.BrokerID(nil)
-		missed = map[cluster.BrokerID]int{}
-		for i, b := range brokers {
-			if failed[i] {
-				missed[b.ID] = before[b.ID] + 1
-			}
-			if missed[b.ID] >= missedPingsMax {
-				unreached = append(unreached, b.ID)
+		before := missed
+		missed = map[cluster.BrokerEpoch]int{}
+		for _, id := range l.failedPings(round, others) {
+			b, _ := img.Broker(id)
+			if missed[b.Epoch] = before[b.Epoch] + 1; missed[b.Epoch] >= missedPingsMax {
+				unreached = append(unreached, id)
 			}
 		}
 		if old := l.unreached.Swap(&unreached); old != nil && len(*old) != len(unreached) {
 			l.HeartbeatNow()
 		}
 		<-round.Done()
-		if cancel(); l.ctx.Err() != nil {
-			return
-		}
+		cancel()
 	}
 }
 
-// UnreachableBrokers returns the unfenced brokers whose inter-broker listener this broker cannot reach.
-func (l *Lifecycle) UnreachableBrokers() []cluster.BrokerID {
+// failedPings pings the brokers at the same time, and returns those that have not answered when ctx ends.
+func (l *Lifecycle) failedPings(ctx context.Context, ids []cluster.BrokerID) (failed []cluster.BrokerID) {
+	answered := make([]bool, len(ids))
+	var pings sync.WaitGroup
+	for i, id := range ids {
+		pings.Go(func() { answered[i] = l.cfg.Ping(ctx, id) })
+	}
+	pings.Wait()
+	for i, id := range ids {
+		if !answered[i] {
+			failed = append(failed, id)
+		}
+	}
+	return failed
+}
+
+// unreachedBrokers returns the brokers that have missed the last missedPingsMax periodic pings.
+func (l *Lifecycle) unreachedBrokers() []cluster.BrokerID {
 	if ids := l.unreached.Load(); ids != nil {
 		return *ids
 	}
 	return nil
+}
+
+// UnreachableBrokers returns the unfenced brokers whose inter-broker listener this broker cannot reach. The periodic pings
+// notice a mended link only seconds later, so it pings the brokers that missed them once more.
+func (l *Lifecycle) UnreachableBrokers(ctx context.Context) []cluster.BrokerID {
+	ctx, cancel := context.WithTimeout(ctx, recheckTimeout)
+	defer cancel()
+	return l.failedPings(ctx, l.unreachedBrokers())
 }

@@ -158,7 +158,7 @@ func (r *Reporter) probeNode(ctx context.Context, q Query, node *report.Node, of
 	var answer report.ProbeResult
 	var err error
 	if node.ID == r.Self {
-		answer = r.answerProbe(offline.probe)
+		answer = r.answerProbe(ctx, offline.probe)
 		node.Roles, node.Admin, node.Version = r.Broker.Roles, r.Admin, r.Version
 	} else {
 		answer, err = askNode[report.ProbeResult](ctx, r, q.img, node.ID, report.ProbeMethod, offline.probe)
@@ -229,7 +229,7 @@ func adminURLWithAdvertisedHost(admin, advertisedAddress string) string {
 }
 
 // answerProbe reports this node's health, and the log ends of its replicas of the requested partitions.
-func (r *Reporter) answerProbe(probe report.ProbeRequest) report.ProbeResult {
+func (r *Reporter) answerProbe(ctx context.Context, probe report.ProbeRequest) report.ProbeResult {
 	answer := report.ProbeResult{Node: r.Self, Serving: r.Serving()}
 	_, answer.Findings = r.readiness()
 	answer.Reasons = finding.Texts(answer.Findings)
@@ -246,7 +246,7 @@ func (r *Reporter) answerProbe(probe report.ProbeRequest) report.ProbeResult {
 	if store := r.storeStatus(); !store.OK && !r.Parts.Gate.TierIsOff() {
 		answer.StoreError = store.LastError
 	}
-	answer.Unreached, answer.BadObjects = r.Parts.Lifecycle.UnreachableBrokers(), r.countUnrepairableObjects()
+	answer.Unreached, answer.BadObjects = r.Parts.Lifecycle.UnreachableBrokers(ctx), r.countUnrepairableObjects()
 	answer.BundleDeletionFails = r.Parts.Bundles.DeletionError() != nil
 	if !answer.Hung {
 		_, unopened, starved := r.Replicas.Servable()

@@ -53,8 +53,8 @@ func (r *Reporter) RegisterPeerHandlers() {
 	missingRightsCall.register(r)
 	clientsCall.register(r)
 	localLogStartOffsetsCall.register(r)
-	peer.Handle(r.Mesh, report.ProbeMethod, peer.InterBroker|peer.Controller, func(_ context.Context, _ peer.Identity, p report.ProbeRequest) (report.ProbeResult, error) {
-		return r.answerProbe(p), nil
+	peer.Handle(r.Mesh, report.ProbeMethod, peer.InterBroker|peer.Controller, func(ctx context.Context, _ peer.Identity, p report.ProbeRequest) (report.ProbeResult, error) {
+		return r.answerProbe(ctx, p), nil
 	})
 	peer.Handle(r.Mesh, logLevelMethod, peer.InterBroker|peer.Controller, r.serveLogLevel)
 	peer.Handle(r.Mesh, watermarksMethod, peer.InterBroker, r.serveWatermarks)
