@@ -63,7 +63,7 @@ func main() {
 }
 
 // signalContext returns a context that the first SIGINT or SIGTERM cancels. A second
-// signal ends the process at once. This is the only signal handler, so an early
+// signal ends the process at once. This is their only handler, so an early
 // signal cannot get lost.
 func signalContext() context.Context {
 	ctx, cancel := context.WithCancel(context.Background())

@@ -153,6 +153,11 @@ func (s *Server) LimitOpenFiles(n int) {
 	s.wrapper = append(slices.Clip(s.wrapper), "sh", "-c", fmt.Sprintf(`ulimit -n %d && exec "$@"`, n), "sh")
 }
 
+// IgnoreHangUps makes the next start ignore SIGHUP, as nohup does.
+func (s *Server) IgnoreHangUps() {
+	s.wrapper = append(slices.Clip(s.wrapper), "sh", "-c", `trap '' HUP && exec "$@"`, "sh")
+}
+
 // Args returns the command line that Start would run.
 func (s *Server) Args() []string {
 	args := []string{"server"}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"os"
+	"os/signal"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -337,6 +339,28 @@ func TestStopThatTakesLong(t *testing.T) {
 	term(t, s)
 	s.MustStart()
 	require.NotContains(t, s.Log(), scanned)
+}
+
+func TestAHangUpStopsTheServerInOrder(t *testing.T) {
+	t.Parallel()
+	if signal.Ignored(syscall.SIGHUP) { // a child would inherit that, but not a handler
+		signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
+	}
+	s := kit.Start(t, nil)
+	newWriter(t, s, "big", 500<<10).fill(t, 40)
+	stuckReader(t, s, "big")
+	s.Signal(syscall.SIGHUP)
+	kit.Eventually(t, 20*time.Second, "it stops", func() bool { return strings.Contains(s.Log(), "msg=stopping") })
+	s.Signal(syscall.SIGHUP) // both the kernel and the shell of a closing terminal send one
+	require.Zero(t, s.Wait(15*time.Second), s.Log())
+
+	s.IgnoreHangUps()
+	s.MustStart()
+	require.NotContains(t, s.Log(), scanned)
+	s.Signal(syscall.SIGHUP)
+	_, stderr, code := s.CLI("still here\n", "produce", "big")
+	require.Zero(t, code, stderr)
+	require.NotContains(t, s.Log(), "msg=stopping")
 }
 
 // systemd restarts the server after a signal, and would not after Go's exit code 2.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/signal"
 	"sort"
 	"syscall"
 	"text/tabwriter"
@@ -27,7 +28,7 @@ func Command(version, commit string, console func() *httpauth.Pages) *cobra.Comm
 	cmd := &cobra.Command{
 		Use:   "server",
 		Short: "Run a broker",
-		Long: "Run a broker in the foreground until SIGTERM or SIGINT.\n\n" +
+		Long: "Run a broker in the foreground until SIGTERM, SIGINT or SIGHUP.\n\n" +
 			"Keys come from --set, else the environment (STRANDLINE_ and the key in upper case with _ for .),\n" +
 			"else the last --config file that has them, else their default.\n\n" +
 			"Files may be UTF-8, UTF-16 or Latin-1, with any line ends. Keys ignore letter case. YAML text stays\n" +
@@ -65,8 +66,13 @@ func AsExitError(err error) error {
 	return &usage.ExitError{Code: e.Code, Err: &client.ExplainedError{Err: e.Err}}
 }
 
-// runServer serves until ctx ends.
+// runServer serves until ctx ends or SIGHUP arrives. A closing terminal can send SIGHUP twice, so it never cuts a stop short.
 func runServer(ctx context.Context, src configfile.Sources, version, commit string, console *httpauth.Pages) error {
+	if !signal.Ignored(syscall.SIGHUP) { // a handler would undo nohup
+		hungUp, stop := signal.NotifyContext(ctx, syscall.SIGHUP)
+		defer stop()
+		ctx = hungUp
+	}
 	background.Enable()
 	go background.TrimMemory(ctx.Done())
 	return serve.Run(src, serve.Process{Command: os.Args[0], Version: version, Commit: commit, Stdout: os.Stdout, Stderr: os.Stderr, Stop: ctx.Done(), Console: console})
