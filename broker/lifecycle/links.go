@@ -12,8 +12,8 @@ import (
 const (
 	// missedPingsMax is how many pings in a row a broker may miss before it counts as unreached.
 	missedPingsMax = 2
-	// recheckTimeout bounds the pings of UnreachableBrokers. It is well below the timeout of a status call.
-	recheckTimeout = 500 * time.Millisecond
+	// recheckTimeout bounds the pings of UnreachableBrokers. It is below the shortest timeout of a status call.
+	recheckTimeout = 300 * time.Millisecond
 )
 
 // pingBrokers pings the other unfenced brokers four times per session timeout. Replication traffic is no substitute: followers

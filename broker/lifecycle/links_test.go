@@ -82,7 +82,7 @@ func TestABrokenLinkIsReportedOnlyWhileItIsBroken(t *testing.T) {
 		time.Sleep(pingRound)
 		began := time.Now()
 		require.Equal(t, []cluster.BrokerID{2}, l.UnreachableBrokers(t.Context()))
-		require.LessOrEqual(t, time.Since(began), time.Second, "a status call has two seconds")
+		require.Less(t, time.Since(began), 500*time.Millisecond, "the timeout of a status call to a fenced broker")
 		require.True(t, c.complained())
 		c.set(func() { c.delay = 0 })
 		require.Empty(t, l.UnreachableBrokers(t.Context()), "the ping of this round still hangs")
