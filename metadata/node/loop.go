@@ -57,7 +57,7 @@ type controllerLoop struct {
 	log   *slog.Logger
 
 	live             *livenessMonitor
-	handingOver      atomic.Bool // the controller's role is passing to another voter
+	handingOver      atomic.Int32 // positive while the controller's role is passing to another voter
 	barriers         *barrierBatcher
 	requests         chan *pendingRequest
 	queue            chan *inFlightItem // items for awaitProposals
@@ -163,7 +163,7 @@ func (l *controllerLoop) run() {
 // handle passes a request to the controller. A nil request only confirms this node's leadership.
 func (l *controllerLoop) handle(c *pendingRequest) {
 	switch {
-	case !l.ctrl.Active() || l.handingOver.Load():
+	case !l.ctrl.Active() || l.handingOver.Load() > 0:
 		c.reply <- requestOutcome{err: errNoActiveController}
 	case c.req == nil:
 		l.proposeOutput(controller.Output{Reply: func(*image.Image) (request.Result, error) { return nil, nil }}, c)

@@ -40,7 +40,7 @@ func (n *Node) resignControllerWhenUnhealthy(ctx context.Context) {
 		voters := n.voterServers()
 		s := controllerSuccessorSelector{own: own, others: others, voters: voters, diskFailing: failing, longHang: time.Since(fit) >= session}
 		id, ok := s.bestSuccessor()
-		if !ok || n.quorum.TriggerElectionOn(voters[id]) != nil {
+		if !ok || n.nominate(ctx, voters[id], failing) != nil {
 			continue
 		}
 		reason := "other nodes cannot connect to its controller listener"
@@ -49,6 +49,23 @@ func (n *Node) resignControllerWhenUnhealthy(ctx context.Context) {
 		}
 		n.log.Warn("this node gives up the controller's role: "+reason, "successor", id)
 	}
+}
+
+// nominate asks a voter to start an election. If the disk allows it, the log stops growing first. Otherwise an entry in flight
+// could reach only another voter, which would then refuse its vote, and this node could win the next round.
+func (n *Node) nominate(ctx context.Context, serverID string, diskFailing bool) error {
+	if diskFailing {
+		return n.quorum.TriggerElectionOn(serverID)
+	}
+	ctx, cancel := context.WithTimeout(ctx, successorSearchTimeout)
+	defer cancel()
+	resume, _ := n.pauseRequests(ctx) // slow commits must not keep this node in its role
+	defer resume()
+	err := n.quorum.TriggerElectionOn(serverID)
+	if err == nil {
+		n.awaitNewController(ctx, n.id)
+	}
+	return err
 }
 
 // controllerSuccessorSelector holds the inputs for choosing a voter to take over from an unhealthy controller. Its methods do no I/O.

@@ -83,12 +83,11 @@ func (n *Node) HandOver(ctx context.Context) {
 		return
 	}
 	successor := slices.MinFunc(able, longestLogFirst).Node
-	// Requests in flight finish first. New ones wait for the successor.
-	n.loop.handingOver.Store(true)
-	defer n.loop.handingOver.Store(false)
 	settling, cancel := context.WithTimeout(ctx, successorSearchTimeout)
 	defer cancel()
-	if !n.loop.confirmLeadership(settling, n.quorum.Term(), 0, n.failed) {
+	resume, settled := n.pauseRequests(settling)
+	defer resume()
+	if !settled {
 		return
 	}
 	if err := n.quorum.HandOver(voters[successor]); err != nil {
@@ -96,6 +95,13 @@ func (n *Node) HandOver(ctx context.Context) {
 		return
 	}
 	n.awaitNewController(settling, n.id) // the successor may need this node's vote
+}
+
+// pauseRequests makes new requests wait for the next controller, until resume is called. It waits for the requests in flight,
+// and reports whether they were committed before ctx ended.
+func (n *Node) pauseRequests(ctx context.Context) (resume func(), settled bool) {
+	n.loop.handingOver.Add(1)
+	return func() { n.loop.handingOver.Add(-1) }, n.loop.confirmLeadership(ctx, n.quorum.Term(), 0, n.failed)
 }
 
 // StopForwarding fails the requests that wait for another node, now and from now on. A stopping
