@@ -105,8 +105,10 @@ func printedIsAccepted(s shell, name string) {
 	require.Positive(s.t, s.Metric("strandline_share_oldest_unfinished_seconds", label))
 
 	record := keysOf(s.t, s.does("", "consume", name, "--share", name, "--count", "1", "-o", "json"))
-	require.Equal(s.t, []any{"c", 1.0}, []any{record["value"], record["deliveryCount"]}, "--count took no more than it printed")
-	require.Equal(s.t, "3=d 4=e ", s.does("", "consume", name, "--share", name, "--exit-at-end", "-f", "%o=%v "))
+	require.Equal(s.t, "c", record["value"])
+	// kgo can start one more fetch while a poll returns, so c and d may have been acquired before, but never e.
+	rest := s.does("", "consume", name, "--share", name, "--exit-at-end", "--format", "%o=%v", "--exec", `cat; echo ":$RECORD_ATTEMPT"`)
+	require.Regexp(s.t, `^3=d:[123]\n4=e:1\n$`, rest, "--count limits what a fetch acquires")
 	require.Zero(s.t, *s.shareGroup(name).Queue.OldestAgeMs)
 
 	require.Contains(s.t, s.does("", "group", "reset-offsets", name, "--all-topics", "--shift-by", "-1", "--execute", "-o", "json"), `"oldOffset":5,"newOffset":4,"executed":true`)
