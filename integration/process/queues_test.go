@@ -138,14 +138,14 @@ func queueBegins(s shell, name string) {
 // The first command outlasts its lock, and goes on after a signal.
 func heldRecords(s shell, name string) {
 	s.does("", "topic", "create", name)
-	s.does("k:a\nk:b\n", "produce", name, "--key-separator", ":")
+	s.does("k:a\nk:b\nk:c\n", "produce", name, "--key-separator", ":")
 	s.does("", "group", "alter", name, "--config", "share.record.lock.duration.ms=3000")
 	gate := filepath.Join(s.t.TempDir(), "gate")
 	require.NoError(s.t, syscall.Mkfifo(gate, 0o600))
 	worker := s.reader(name, "--share", name, "--format", "%v", "--exec", `cat '`+gate+`' -; echo " $RECORD_TOPIC $RECORD_PARTITION $RECORD_OFFSET $RECORD_KEY $RECORD_ATTEMPT"`)
 	g := s.awaitQueue(name, "a record is held", func(g shareGroup) bool { return len(g.Queue.Held) > 0 })
-	require.Equal(s.t, map[string]int64{g.Members[0].MemberID: 1}, g.Queue.Held)
-	require.Regexp(s.t, regexp.QuoteMeta(g.Members[0].MemberID)+` +\S+ +\S+ +1 +held:0`, s.does("", "group", "describe", name, "--members"))
+	require.Contains(s.t, []int64{1, 2}, g.Queue.Held[g.Members[0].MemberID], "one record, and perhaps that of kgo's extra fetch")
+	require.Regexp(s.t, regexp.QuoteMeta(g.Members[0].MemberID)+` +\S+ +\S+ +[12] +held:0`, s.does("", "group", "describe", name, "--members"))
 	s.fails(1, "", []string{"group", "reset-offsets", name, "--all-topics", "--to", "latest", "--execute"}, "NON_EMPTY_GROUP")
 	since := *g.Queue.OldestAgeMs
 	s.awaitQueue(name, "the first lock would have ended", func(g shareGroup) bool { return *g.Queue.OldestAgeMs > since+4000 })
@@ -154,7 +154,7 @@ func heldRecords(s shell, name string) {
 	s.does("", "group", "describe", name) // the signal arrives meanwhile
 	require.NoError(s.t, os.WriteFile(gate, nil, 0))
 	require.Equal(s.t, []string{"a held 0 0 k 1"}, worker.ends(s.t))
-	require.EqualValues(s.t, 1, s.shareGroup(name).TotalLag)
+	require.EqualValues(s.t, 2, s.shareGroup(name).TotalLag)
 }
 
 func stuckDeadLetters(s shell, name string) {
