@@ -3,10 +3,11 @@ package lifecycle
 import (
 	"cmp"
 	"context"
-	"sync"
+	"slices"
 	"time"
 
 	"strandline/internal/cluster"
+	"strandline/internal/peer"
 )
 
 const (
@@ -48,11 +49,7 @@ func (l *Lifecycle) pingBrokers() {
 // failedPings pings the brokers at the same time, and returns those that have not answered when ctx ends.
 func (l *Lifecycle) failedPings(ctx context.Context, ids []cluster.BrokerID) (failed []cluster.BrokerID) {
 	answered := make([]bool, len(ids))
-	var pings sync.WaitGroup
-	for i, id := range ids {
-		pings.Go(func() { answered[i] = l.cfg.Ping(ctx, id) })
-	}
-	pings.Wait()
+	peer.AskAll(slices.All(ids), func(i int, id cluster.BrokerID) { answered[i] = l.cfg.Ping(ctx, id) })
 	for i, id := range ids {
 		if !answered[i] {
 			failed = append(failed, id)
