@@ -107,6 +107,7 @@ func printedIsAccepted(s shell, name string) {
 	record := keysOf(s.t, s.does("", "consume", name, "--share", name, "--count", "1", "-o", "json"))
 	require.Equal(s.t, "c", record["value"])
 	// kgo can start one more fetch while a poll returns, so c and d may have been acquired before, but never e.
+	require.Contains(s.t, []any{1.0, 2.0}, record["deliveryCount"])
 	rest := s.does("", "consume", name, "--share", name, "--exit-at-end", "--format", "%o=%v", "--exec", `cat; echo ":$RECORD_ATTEMPT"`)
 	require.Regexp(s.t, `^3=d:[123]\n4=e:1\n$`, rest, "--count limits what a fetch acquires")
 	require.Zero(s.t, *s.shareGroup(name).Queue.OldestAgeMs)
