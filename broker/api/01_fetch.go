@@ -273,7 +273,7 @@ func (f *fetchState) readErrorCode(p *fetchPartition, err error) int16 {
 
 // canRespond reports whether the fetch can be answered now.
 func (f *fetchState) canRespond(now time.Time) bool {
-	if f.bytes >= f.minBytes || f.failed || !now.Before(f.deadline) {
+	if f.hasEnough() || f.failed || !now.Before(f.deadline) {
 		return true
 	}
 	for i := range f.parts {
@@ -282,6 +282,22 @@ func (f *fetchState) canRespond(now time.Time) bool {
 		}
 	}
 	return !f.mayGetMoreData()
+}
+
+// hasEnough reports whether the records read so far are worth a response (A6). min_bytes asks to wait for records that do not
+// exist yet, so it does not hold back a consumer that is behind. A response without records would only be asked for again.
+func (f *fetchState) hasEnough() bool {
+	return f.bytes >= f.minBytes || f.bytes > 0 && f.leavesRecordsOut()
+}
+
+// leavesRecordsOut reports whether a partition has more records for this consumer than the response holds.
+func (f *fetchState) leavesRecordsOut() bool {
+	for i := range f.parts {
+		if f.parts[i].result.More {
+			return true
+		}
+	}
+	return false
 }
 
 // mayGetMoreData reports whether any partition could still yield data.
@@ -406,11 +422,16 @@ func (f *fetchState) readRemote(parent context.Context) {
 		case a := <-answers:
 			pending--
 			f.mergeRemoteResult(&f.parts[a.part], a.result, a.err)
-			if f.bytes >= f.minBytes && pending > 0 && ctx.Err() == nil {
+			if pending > 0 && ctx.Err() == nil && f.hasEnough() {
 				over.Reset(min(remoteCacheWait, f.remoteTimeout()))
 			}
 		case <-over.C:
 			cancel()
+		}
+	}
+	for i := range f.parts {
+		if r := &f.parts[i].result; r.Remote { // the partition got no budget, or the store was too slow
+			r.More = true
 		}
 	}
 	f.trimToMaxBytes()
@@ -422,7 +443,7 @@ func (f *fetchState) readRemote(parent context.Context) {
 // remoteTimeout is how long the remote tier may take.
 func (f *fetchState) remoteTimeout() time.Duration {
 	left := max(time.Until(f.deadline), 0)
-	if f.bytes >= f.minBytes {
+	if f.hasEnough() {
 		return min(left, remoteCacheWait)
 	}
 	// A client that does not wait still gets what is in the cache.
@@ -456,6 +477,7 @@ func (f *fetchState) trimToMaxBytes() {
 			f.bytes -= r.Bytes
 			r.Release()
 			r.Bytes, r.Aborted = 0, nil
+			r.More = true
 			continue
 		}
 		total += r.Bytes

@@ -39,15 +39,10 @@ func (f *fetchState) readRemoteRateLimited(ctx context.Context) (readAllowed <-c
 		}
 		return held.turn.Begun()
 	}
-	slice := limit.BurstBytes()
-	cut := slice < int64(wanted)
-	if cut {
-		f.capRemoteBudgets(int(slice))
+	if burst := limit.BurstBytes(); burst < int64(wanted) {
+		f.capRemoteBudgets(int(burst))
 	}
 	f.readRemote(ctx)
-	if cut && f.remoteBytes() > 0 {
-		f.minBytes = 0 // waiting would not get more bytes from the rate limit
-	}
 	return nil
 }
 

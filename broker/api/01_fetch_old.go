@@ -41,7 +41,7 @@ type downConvertBuffers struct {
 	downgrader recordbatch.Downgrader
 	reader     *bufio.Reader
 	batch      []byte
-	full       bool // the last conversion stopped for lack of room
+	stopped    bool // the last conversion left records out
 }
 
 func newDownConverter() *downConverter {
@@ -108,6 +108,7 @@ func (f *fetchState) downConvert(ctx context.Context) {
 		set, err := f.downConvertPartition(ctx, tools, p, min(p.maxBytes, room-f.bytes))
 		p.result.Release()
 		p.result.Bytes = len(set)
+		p.result.More = p.result.More || tools.stopped
 		if err != nil {
 			p.code = f.readErrorCode(p, err)
 			f.failed = true
@@ -142,7 +143,7 @@ func (f *fetchState) downConvertPartition(ctx context.Context, t *downConvertBuf
 	for {
 		set, err := t.convert(p.result.Regions, magic, read.Offset, maxBytes, one, f.h.cfg.Conversions)
 		next := p.result.NextOffset
-		if err != nil || len(set) > 0 || t.full || next <= read.Offset || next >= p.result.HighWatermark {
+		if err != nil || len(set) > 0 || t.stopped || next <= read.Offset || next >= p.result.HighWatermark {
 			return set, err
 		}
 		read.Offset, read.MaxBytes, read.MinOneBatch = next, max(p.maxBytes, t.reader.Size()), true
@@ -155,11 +156,11 @@ func (f *fetchState) downConvertPartition(ctx context.Context, t *downConvertBuf
 	}
 }
 
-// convert down-converts the batches in the regions. It sets t.full if they exceed maxBytes.
+// convert down-converts the batches in the regions. It sets t.stopped if they exceed maxBytes, or if a later one cannot be converted.
 func (t *downConvertBuffers) convert(regions []disk.Region, magic int8, from cluster.Offset, maxBytes int, minOneMessage bool, count *RecordConversionCounts) (messageSet []byte, err error) {
 	t.reader.Reset(&regionReader{regions: regions})
-	t.full = false
-	for !t.full {
+	t.stopped = false
+	for !t.stopped {
 		b, err := t.readNextBatch()
 		if errors.Is(err, io.EOF) {
 			return messageSet, nil
@@ -170,12 +171,13 @@ func (t *downConvertBuffers) convert(regions []disk.Region, magic int8, from clu
 		var done recordbatch.DowngradeResult
 		if messageSet, done, err = t.downgrader.Append(messageSet, b, magic, from, maxBytes-len(messageSet), minOneMessage && len(messageSet) == 0); err != nil {
 			if len(messageSet) > 0 {
+				t.stopped = true
 				return messageSet, nil // the next fetch reports the error
 			}
 			return nil, err
 		}
 		count.add(conversionToLegacyFormat, done.Messages)
-		t.full = done.Full
+		t.stopped = done.Full
 	}
 	return messageSet, nil
 }

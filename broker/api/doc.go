@@ -37,4 +37,6 @@
 //	    causes an error code.
 //	A5  A request for a bucket topic is forwarded at most once. The broker that the
 //	    client asked checks the rights and writes the audit log.
+//	A6  A fetch that has records waits for min_bytes only while each of its partitions is
+//	    read to the end of what the consumer may see, or waits for the remote tier.
 package api

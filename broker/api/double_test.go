@@ -107,6 +107,7 @@ func (d *double) slice(req partition.ReadRequest, res partition.ReadResult) part
 	if n == 0 && req.MinOneBatch && int(req.Offset) < d.count {
 		n = 1
 	}
+	res.More = int(req.Offset)+n < d.count
 	if n <= 0 {
 		return res
 	}

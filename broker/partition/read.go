@@ -111,7 +111,9 @@ func (p *Partition) readLocal(req ReadRequest) (ReadResult, error) {
 		slice, err := p.readLogSlice(&req, bound)
 		switch {
 		case err == nil:
-			return p.withWatermarks(req, b, ReadResult{Regions: slice.Regions, Bytes: int(slice.Bytes), NextOffset: slice.NextOffset, Aborted: slice.Aborted}), nil
+			return p.withWatermarks(req, b, ReadResult{
+				Regions: slice.Regions, Bytes: int(slice.Bytes), NextOffset: slice.NextOffset, More: slice.NextOffset < bound, Aborted: slice.Aborted,
+			}), nil
 		case errors.Is(err, locallog.ErrNotLocal), errors.Is(err, locallog.ErrOffsetOutOfRange):
 			continue // trimmed since the bounds were taken
 		}
@@ -184,7 +186,9 @@ func (p *Partition) ReadRemote(ctx context.Context, req ReadRequest) (ReadResult
 			req.Offset = slice.NextOffset // the remote part ends with a hole
 			continue
 		}
-		return p.withWatermarks(req, b, ReadResult{Regions: slice.Regions, Bytes: slice.Bytes, NextOffset: slice.NextOffset, Aborted: slice.Aborted, Tier: Remote}), nil
+		return p.withWatermarks(req, b, ReadResult{
+			Regions: slice.Regions, Bytes: slice.Bytes, NextOffset: slice.NextOffset, More: slice.NextOffset < bound, Aborted: slice.Aborted, Tier: Remote,
+		}), nil
 	}
 	return ReadResult{}, p.offsetNotFoundError(req.Offset)
 }

@@ -106,6 +106,9 @@ type ReadResult struct {
 	LogStartOffset   cluster.Offset
 	Aborted          []producerstate.AbortedTxn // for ReadCommitted
 	Tier             Tier                       // where the bytes were read from, for metrics
+	// More says that the read ended below the reader's limit: at a byte limit, or at the end of a remote object.
+	// It is not set with Remote.
+	More bool
 	// Remote says that only the remote tier has the offset. Nothing was read; call ReadRemote.
 	Remote bool
 	// Diverging is set if LastFetchedEpoch does not match this log. Nothing was read, and the follower must truncate.

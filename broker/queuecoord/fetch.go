@@ -123,9 +123,27 @@ func (f *Fetch) minWait() (least time.Duration) {
 	return least
 }
 
+// waitsForMinBytes reports whether the partitions hold less than MinBytes, and one response could take all of that.
+func (f *Fetch) waitsForMinBytes(open []*FetchPartition) bool {
+	if f.MinBytes <= 1 {
+		return false
+	}
+	var bytes int
+	var offsets int64
+	for _, p := range open {
+		b := p.reader.measureBacklog(f.MinBytes)
+		bytes += b.bytes
+		offsets += b.offsets
+		if b.more || bytes >= f.MinBytes || offsets > f.Want.Records {
+			return false
+		}
+	}
+	return true
+}
+
 // tryAcquire acquires the available records, and reports whether the fetch should respond now.
 func (f *Fetch) tryAcquire(ctx context.Context, pastDeadline bool) (respondNow bool) {
-	open, backlog := make([]*FetchPartition, 0, len(f.Parts)), 0
+	open := make([]*FetchPartition, 0, len(f.Parts))
 	for _, p := range f.Parts {
 		if t := p.reader; t != nil && p.Err == nil {
 			t.mu.Lock()
@@ -136,13 +154,8 @@ func (f *Fetch) tryAcquire(ctx context.Context, pastDeadline bool) (respondNow b
 		}
 		respondNow = respondNow || p.Err != nil
 	}
-	if f.MinBytes > 1 && !pastDeadline && !respondNow {
-		for _, p := range open {
-			backlog += p.reader.availableBytes(f.MinBytes)
-		}
-		if backlog < f.MinBytes {
-			return false
-		}
+	if !pastDeadline && !respondNow && f.waitsForMinBytes(open) {
+		return false
 	}
 	want := f.Want
 	for _, p := range open {

@@ -193,20 +193,27 @@ func (t *partitionReader) setRemoteRead(p *indexedRead) {
 	}
 }
 
-// availableBytes returns how many bytes a fetch could read. It stops counting at about the given limit.
-func (t *partitionReader) availableBytes(limit int) int {
+// backlog is what one read finds from the next deliverable offset on.
+type backlog struct {
+	bytes   int
+	offsets int64
+	more    bool // the read did not reach the end of what the group may see
+}
+
+// measureBacklog measures what a fetch could read now, up to about maxBytes.
+func (t *partitionReader) measureBacklog(maxBytes int) backlog {
 	t.mu.Lock()
-	ready, req := t.ready(), readRequest(t.next, limit, t.readCommitted)
+	ready, req := t.ready(), readRequest(t.next, min(maxBytes, localReadBytesMax), t.readCommitted)
 	t.mu.Unlock()
 	if !ready {
-		return 0
+		return backlog{}
 	}
 	read, err := t.replica.Read(req)
 	read.Release()
-	if err != nil || read.Remote || read.NextOffset < read.HighWatermark && !req.ReadCommitted || read.NextOffset < read.LastStableOffset {
-		return limit
+	if err != nil || read.Remote { // acquire reports the error, or starts the remote read
+		return backlog{more: true}
 	}
-	return read.Bytes
+	return backlog{bytes: read.Bytes, offsets: int64(read.NextOffset - req.Offset), more: read.More}
 }
 
 // acquire reads and locks records for a fetch, unless an earlier fetch goes first.
