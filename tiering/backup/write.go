@@ -349,15 +349,17 @@ func (n ObjectName) next(position uint64) ObjectName {
 	return n
 }
 
-// deleteOldBackupVersions deletes old objects. After a failure, the next write tries again.
+// deleteOldBackupVersions deletes old objects. The next write tries again those that stay.
 func (k *Writer) deleteOldBackupVersions(ctx context.Context, layout manifest.Layout, s *seriesState) {
 	var keys []string
 	for _, n := range s.names[:max(0, len(s.names)-versionsKept)] {
 		keys = append(keys, n.Key(layout))
 	}
-	if len(keys) > 0 && k.cfg.Store.Delete(ctx, keys...) == nil {
-		s.names = s.names[len(keys):]
+	if len(keys) == 0 {
+		return
 	}
+	deleted := objstore.DeletedKeys(keys, k.cfg.Store.Delete(ctx, keys...))
+	s.names = slices.DeleteFunc(s.names, func(n ObjectName) bool { return slices.Contains(deleted, n.Key(layout)) })
 }
 
 // loadStoredBackupVersions lists the versions of a backup object and reads the newest. A damaged version never counts as up to date.

@@ -1,6 +1,7 @@
 package bundlestore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -178,6 +179,7 @@ func (d *deleter) deleteExpired(ctx context.Context) error {
 	next := d.s.cfg.Now().Add(-max(age, time.Minute)-d.s.cfg.Settings.Timeout).Unix() / 60
 	var old []objstore.Info
 	var newest time.Time
+	var undeleted error // the error of a batch whose remaining bundles do not hold up the later ones
 	kept := false
 	for info, err := range d.s.listFrom(ctx, prefix, d.listingStart()) {
 		if err != nil {
@@ -206,16 +208,18 @@ func (d *deleter) deleteExpired(ctx context.Context) error {
 				newest = info.Modified
 			}
 		} else if old = append(old, info); len(old) == deleteBatch {
-			if err := d.delete(ctx, old); err != nil {
+			err := d.delete(ctx, old)
+			if !objstore.MayDeleteMore(err) {
 				return err
 			}
+			undeleted = cmp.Or(undeleted, err)
 			old = old[:0]
 		}
 	}
 	if !newest.IsZero() {
 		d.clock.addSample(newest, time.Now())
 	}
-	err := d.delete(ctx, old)
+	err := cmp.Or(d.delete(ctx, old), undeleted)
 	if d.found = kept || err != nil; err == nil && d.Used() {
 		d.from = next
 	}
@@ -229,9 +233,11 @@ func (d *deleter) delete(ctx context.Context, old []objstore.Info) error {
 	if len(old) == 0 {
 		return nil
 	}
-	keys, bytes := make([]string, len(old)), int64(0)
+	keys := make([]string, len(old))
+	sizes := make(map[string]int64, len(old))
 	for i, info := range old {
-		keys[i], bytes = info.Key, bytes+info.Bytes
+		keys[i] = info.Key
+		sizes[info.Key] = info.Bytes
 	}
 	err := d.Confirm(ctx)
 	if d.keepUntil.IsZero() && d.Recovering() {
@@ -240,7 +246,13 @@ func (d *deleter) delete(ctx context.Context, old []objstore.Info) error {
 	if err == nil {
 		err = d.Claim.WhileOwner(ctx, func(ctx context.Context) error { return d.s.cfg.Store.Delete(ctx, keys...) })
 	}
-	d.s.cfg.Metrics.count(objstore.VerbDelete, len(keys), bytes, err)
+	deleted := objstore.DeletedKeys(keys, err)
+	var bytes int64
+	for _, key := range deleted {
+		bytes += sizes[key]
+	}
+	d.s.cfg.Metrics.count(objstore.VerbDelete, len(deleted), bytes, nil)
+	d.s.cfg.Metrics.count(objstore.VerbDelete, len(keys)-len(deleted), 0, err)
 	return err
 }
 

@@ -346,3 +346,39 @@ func TestARecoveryKeepsOnlyTheBundlesFromBeforeIt(t *testing.T) {
 		require.Less(t, until(t, noBundles(t, store)), 10*time.Second)
 	})
 }
+
+// holding is a store that refuses to delete one key.
+type holding struct {
+	objstore.Store
+	key string
+}
+
+func (s holding) Delete(ctx context.Context, keys ...string) error {
+	var outcome objstore.DeleteError
+	for _, key := range keys {
+		if key == s.key {
+			outcome.Record(&objstore.Error{Key: key, Class: objstore.ErrAccess}, key)
+		} else {
+			outcome.Record(s.Store.Delete(ctx, key), key)
+		}
+	}
+	return outcome.OrNil()
+}
+
+func TestARefusedBundleKeepsNoOther(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := mem.New()
+		former := newBroker(t, 2, store)
+		for range deleteBatch + 1 {
+			former.mustWrite(1)
+		}
+		held := keys(t, store, "bundles/")[0]
+		pass(time.Hour)
+		b := newSweeping(t, holding{store, held}, "c", 5*time.Minute)
+		pass(claimCheckEvery)
+		require.Equal(t, []string{held}, keys(t, store, "bundles/"))
+		require.EqualValues(t, deleteBatch, b.metric("bundles_total", "ok", "delete"))
+		pass(time.Minute)
+		require.ErrorIs(t, b.DeletionError(), objstore.ErrAccess)
+	})
+}

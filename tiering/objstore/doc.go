@@ -34,10 +34,12 @@
 //     delete the finished object with the abort.
 //   - O8 Guard hedges (duplicates) a GET whose answer is much later than usual, and uses the
 //     earlier answer. From the 20th GET on, at most 5 % of them have been hedged.
+//   - O9 A key that the store fails to delete does not keep the others. Guard repeats no key that is
+//     known to be deleted, and goes on while the store deletes most keys. Each retry follows a pause.
 //
 // Goroutines: none that outlive a call; the parts of one upload go in parallel,
 // and so do a GET and its duplicate.
 //
 // Errors: *Error, which wraps one of the class sentinels (ErrNotFound,
-// ErrExists ...) and says what a person can do.
+// ErrExists ...) and says what a person can do. Delete may wrap it in a *DeleteError.
 package objstore

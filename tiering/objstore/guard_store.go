@@ -8,7 +8,6 @@ import (
 	"iter"
 	"log/slog"
 	"math/rand/v2"
-	"slices"
 	"time"
 
 	"strandline/internal/backoff"
@@ -274,20 +273,6 @@ func (g *Guard) Head(ctx context.Context, key string) (info Info, err error) {
 		return err
 	})
 	return info, err
-}
-
-// deleteBatchSize is how many keys go into one request: the limit of S3.
-const deleteBatchSize = 1000
-
-// Delete implements Store.
-func (g *Guard) Delete(ctx context.Context, keys ...string) error {
-	for batch := range slices.Chunk(keys, deleteBatchSize) {
-		err := g.runWithRetries(ctx, VerbDelete, "", 0, func(ctx context.Context, _ bodyWrapper) error { return g.inner.Delete(ctx, batch...) })
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // listPageSize is how many objects are fetched in one attempt.

@@ -27,8 +27,8 @@ type Store interface {
 	// a missing bucket from a missing key here.)
 	Head(ctx context.Context, key string) (Info, error)
 	// Delete removes objects durably, in as few requests as possible. Keys
-	// that do not exist are no error. After an error any subset may be gone;
-	// it is safe to repeat the whole call.
+	// that do not exist are no error. After an error any subset may be gone,
+	// and DeletedKeys tells which are known to be. It is safe to repeat the whole call.
 	Delete(ctx context.Context, keys ...string) error
 	// List yields the objects whose keys start with prefix and are greater than after, in byte order. It stops at the first
 	// error; a listing that ends without an error is complete. Objects put or deleted meanwhile may or may not appear.

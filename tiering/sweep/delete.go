@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"iter"
 	"math"
+	"slices"
 	"time"
 
 	"strandline/internal/cluster"
@@ -17,12 +18,25 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// deleteBatchSize is the maximum number of segments in one delete request and one catalog update. deleteBatchesPerRound is the
-// maximum number of those batches for one partition in one round.
 const (
-	deleteBatchSize       = 500
-	deleteBatchesPerRound = 20
+	// deleteBatchSize is the maximum number of segments in one delete request and one catalog update.
+	deleteBatchSize = 500
+	// deletesPerRoundMax is the maximum number of one partition's segments that a round deletes.
+	deletesPerRoundMax = 20 * deleteBatchSize
 )
+
+// deleteInBatches calls deleteBatch for one batch after the other, and returns an error if any fails. Objects that the
+// store keeps do not hold up the later batches.
+func deleteInBatches[T any](all []T, deleteBatch func([]T) error) (first error) {
+	for batch := range slices.Chunk(all, deleteBatchSize) {
+		err := deleteBatch(batch)
+		if !objstore.MayDeleteMore(err) {
+			return err
+		}
+		first = cmp.Or(first, err)
+	}
+	return first
+}
 
 // deletable reports whether a segment's object may be deleted now (W2, W3). absentFromManifests must report whether every
 // manifest in the recovery window omits the segment.
@@ -62,36 +76,36 @@ func (s *Sweeper) deleteObsoleteObjects(ctx context.Context, r Replica, epoch cl
 		}
 		return oldest.omits(seg)
 	}
-	for range deleteBatchesPerRound {
-		var batch []catalog.Segment
-		for seg, err := range s.cfg.Catalog.Segments(tp, 0) {
-			if err != nil {
-				return next, err
-			}
-			if seg.State == catalog.Live {
-				continue
-			}
-			if next = due.Earliest(next, s.deletionGracePeriodEnd(seg)); s.deletable(seg, omitted) {
-				batch = append(batch, seg)
-			}
-			if left--; left <= 0 || len(batch) == deleteBatchSize {
-				break
-			}
-		}
-		batch, err := s.confirmSegmentsDeletable(ctx, tp, epoch, batch)
+	var ripe []catalog.Segment
+	for seg, err := range s.cfg.Catalog.Segments(tp, 0) {
 		if err != nil {
 			return next, err
 		}
-		if err := s.deleteObjects(ctx, tp, epoch, batch); err != nil || len(batch) < deleteBatchSize {
-			return next, err
+		if seg.State == catalog.Live {
+			continue
 		}
-		sum, _ = s.cfg.Catalog.Summary(tp)
-		left = sum.DeadCount + sum.StartedCount
+		if next = due.Earliest(next, s.deletionGracePeriodEnd(seg)); s.deletable(seg, omitted) {
+			ripe = append(ripe, seg)
+		}
+		if left--; left <= 0 || len(ripe) == deletesPerRoundMax {
+			break
+		}
 	}
-	return next, nil
+	return next, s.confirmAndDelete(ctx, tp, epoch, ripe)
 }
 
-// deleteObjects deletes the segments' objects from the store, and then removes the segments from the catalog.
+// confirmAndDelete deletes those of a partition's segments that can never become live (W9).
+func (s *Sweeper) confirmAndDelete(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch, segments []catalog.Segment) error {
+	return deleteInBatches(segments, func(batch []catalog.Segment) error {
+		dead, err := s.confirmSegmentsDeletable(ctx, tp, epoch, batch)
+		if err != nil {
+			return err
+		}
+		return s.deleteObjects(ctx, tp, epoch, dead)
+	})
+}
+
+// deleteObjects deletes the segments' objects from the store, and then removes from the catalog those that are gone.
 func (s *Sweeper) deleteObjects(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch, segments []catalog.Segment) error {
 	if len(segments) == 0 {
 		return nil
@@ -113,7 +127,8 @@ func (s *Sweeper) deleteObjects(ctx context.Context, tp cluster.TopicPartition, 
 	if len(keys) == 0 {
 		return elsewhere
 	}
-	deleted, failure := s.deleteKeys(ctx, keys)
+	failure := s.cfg.Ownership.Delete(ctx, keys...)
+	deleted := objstore.DeletedKeys(keys, failure)
 	if failure != nil {
 		failure = fmt.Errorf("delete %d objects of segments that are not live: %w", len(keys)-len(deleted), failure)
 	}
@@ -133,34 +148,6 @@ func (s *Sweeper) deleteObjects(ctx context.Context, tp cluster.TopicPartition, 
 		return fmt.Errorf("forget %d deleted segments: %w", len(ids), err)
 	}
 	return errors.Join(failure, elsewhere)
-}
-
-// deniedDeletesMax is the number of access-denied deletes after which deleteKeys stops trying the remaining keys.
-const deniedDeletesMax = 16
-
-// deleteKeys deletes objects and returns those that are known to be gone. If the
-// store denies the batch, the keys are tried singly, so that one protected object
-// does not keep the others.
-func (s *Sweeper) deleteKeys(ctx context.Context, keys []string) (deleted []string, failure error) {
-	err := s.cfg.Ownership.Delete(ctx, keys...)
-	if err == nil {
-		return keys, nil
-	}
-	if len(keys) == 1 || !errors.Is(err, objstore.ErrAccess) {
-		return nil, err
-	}
-	for i, key := range keys {
-		err := s.cfg.Ownership.Delete(ctx, key)
-		if err == nil {
-			deleted = append(deleted, key)
-			continue
-		}
-		failure = cmp.Or(failure, err)
-		if !errors.Is(err, objstore.ErrAccess) || i+1-len(deleted) == deniedDeletesMax {
-			break
-		}
-	}
-	return deleted, failure
 }
 
 // deleteTopic advances the removal of a deleted topic. It writes manifests that mark the deletion, deletes the segment objects,
@@ -195,9 +182,14 @@ func (s *Sweeper) deleteTopic(ctx context.Context, topic catalog.DeletedTopic) e
 	}
 	for n := range topic.Partitions {
 		tp := cluster.TopicPartition{Topic: topic.Topic, Partition: n}
-		if err := s.deleteAllUnderPrefix(ctx, layout.PartitionPrefix(tp)); err != nil {
+		err := s.emptyPartitionPrefix(ctx, layout, tp)
+		if !objstore.MayDeleteMore(err) {
 			return err
 		}
+		failures = append(failures, err)
+	}
+	if err := cmp.Or(failures...); err != nil {
+		return err
 	}
 	if intents {
 		// Uploads in flight may still arrive, so the prefixes are emptied once more after the
@@ -249,30 +241,34 @@ func (s *Sweeper) deletePartition(ctx context.Context, layout manifest.Layout, t
 		return true, false, fmt.Errorf("final manifest of %s: %w", tp, err)
 	}
 	omitted := func(catalog.Segment) bool { return time.Since(since) >= s.cfg.RecoveryWindow }
-	var batch []catalog.Segment
+	var ripe []catalog.Segment
 	for seg, err := range s.cfg.Catalog.Segments(tp, 0) {
 		if err != nil {
 			return true, false, err
 		}
 		if s.deletable(topic.SegmentAfterDeletion(seg), omitted) {
-			batch = append(batch, seg)
+			ripe = append(ripe, seg)
 		} else if seg.State == catalog.Started {
 			uploadsPending = true
 		} else {
 			segmentsRemain = true
 		}
-		if len(batch) == deleteBatchSize {
+		if len(ripe) == deletesPerRoundMax {
 			segmentsRemain = true
 			break
 		}
 	}
-	if len(batch) > 0 && s.cfg.RecoveryWindow > 0 {
-		// The topic may have been recovered just before the recovery window ended.
-		if err := s.confirmWithCluster(ctx); err != nil || !s.deletedTopicAwaitsCleanup(tp.Topic) {
-			return true, false, err
+	err = deleteInBatches(ripe, func(batch []catalog.Segment) error {
+		if s.cfg.RecoveryWindow > 0 {
+			// The topic may have been recovered just before the recovery window ended.
+			if err := s.confirmWithCluster(ctx); err != nil || !s.deletedTopicAwaitsCleanup(tp.Topic) {
+				segmentsRemain = true
+				return err
+			}
 		}
-	}
-	if err := s.deleteObjects(ctx, tp, cluster.NoLeaderEpoch, batch); err != nil {
+		return s.deleteObjects(ctx, tp, cluster.NoLeaderEpoch, batch)
+	})
+	if err != nil {
 		return true, false, err
 	}
 	return segmentsRemain, uploadsPending, nil
@@ -324,22 +320,24 @@ func (s *Sweeper) ensureDeletionMarkerManifest(ctx context.Context, layout manif
 	return since, nil
 }
 
-// deleteAllUnderPrefix deletes everything under a prefix.
-func (s *Sweeper) deleteAllUnderPrefix(ctx context.Context, prefix string) error {
-	var keys []string
-	for info, err := range s.cfg.Store.List(ctx, prefix, "") {
+// emptyPartitionPrefix deletes all that is left of a deleted topic's partition. The latest manifest marks the deletion, so it
+// goes last. Otherwise a recovery could bring the topic back from an older manifest that the store refuses to delete.
+func (s *Sweeper) emptyPartitionPrefix(ctx context.Context, layout manifest.Layout, tp cluster.TopicPartition) error {
+	var keys, manifests []string
+	for info, err := range s.cfg.Store.List(ctx, layout.PartitionPrefix(tp), "") {
 		if err != nil {
 			return err
 		}
-		if keys = append(keys, info.Key); len(keys) == deleteBatchSize {
-			if err := s.cfg.Ownership.Delete(ctx, keys...); err != nil {
-				return err
-			}
-			keys = keys[:0]
+		if _, kind, _ := layout.ParseKey(info.Key); kind == manifest.ManifestObject {
+			manifests = append(manifests, info.Key)
+		} else {
+			keys = append(keys, info.Key)
 		}
 	}
-	if len(keys) == 0 {
-		return nil
+	latest := max(len(manifests)-1, 0)
+	deleteKeys := func(batch []string) error { return s.cfg.Ownership.Delete(ctx, batch...) }
+	if err := deleteInBatches(append(keys, manifests[:latest]...), deleteKeys); err != nil {
+		return err
 	}
-	return s.cfg.Ownership.Delete(ctx, keys...)
+	return deleteInBatches(manifests[latest:], deleteKeys)
 }

@@ -18,7 +18,8 @@
 //   - W4 Nothing is written or deleted in a location of another cluster
 //     (location O1).
 //   - W5 Every failure is shown in Status and retried indefinitely with bounded
-//     backoff.
+//     backoff. An object that the store refuses to delete keeps no other, except
+//     the manifests of its deleted topic.
 //   - W6 The scrubber reports differences and never repairs them.
 //   - W7 Deletions and manifest writes require this process to hold the broker's
 //     claim (location O2). Retention decisions do not.

@@ -43,10 +43,7 @@ func (s *Sweeper) deleteAbandonedImports(ctx context.Context, tp cluster.TopicPa
 	if n := len(manifests); n > 0 {
 		left = slices.DeleteFunc(left, func(seg catalog.Segment) bool { return seg.LeaderEpoch <= manifests[n-1].Version.LeaderEpoch })
 	}
-	if left, err = s.confirmSegmentsDeletable(ctx, tp, epoch, left[:min(len(left), deleteBatchSize)]); err != nil {
-		return err
-	}
-	return s.deleteObjects(ctx, tp, epoch, left)
+	return s.confirmAndDelete(ctx, tp, epoch, left[:min(len(left), deletesPerRoundMax)])
 }
 
 // mayBeFromAbandonedImport reports whether a segment may come from an abandoned import of a compacted log, and had

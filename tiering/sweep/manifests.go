@@ -369,17 +369,19 @@ func (s *Sweeper) deleteSupersededManifests(ctx context.Context, tp cluster.Topi
 	if _, err := s.cfg.Ownership.Check(ctx); err != nil {
 		return err
 	}
-	if err := s.confirmLeader(ctx, tp, epoch); err != nil {
-		return err
-	}
-	keys, err := s.deleteKeys(ctx, keys[:min(len(keys), deleteBatchSize)])
-	if err != nil {
-		err = fmt.Errorf("delete superseded manifests: %w", err)
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	p.history.remove(keys)
-	return err
+	return deleteInBatches(keys[:min(len(keys), deletesPerRoundMax)], func(batch []string) error {
+		if err := s.confirmLeader(ctx, tp, epoch); err != nil {
+			return err
+		}
+		err := s.cfg.Ownership.Delete(ctx, batch...)
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		p.history.remove(objstore.DeletedKeys(batch, err))
+		if err != nil {
+			return fmt.Errorf("delete superseded manifests: %w", err)
+		}
+		return nil
+	})
 }
 
 // latestManifestCoverage returns the start offset and generation of the last manifest written in this leader epoch, if any.

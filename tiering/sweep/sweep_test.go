@@ -61,10 +61,15 @@ func (s *store) Put(ctx context.Context, key string, body objstore.Body, o objst
 
 func (s *store) Delete(ctx context.Context, keys ...string) error {
 	s.deletes.Add(1)
-	if err := s.check(objstore.VerbDelete, keys[0]); err != nil {
-		return err
+	var outcome objstore.DeleteError
+	for _, key := range keys {
+		err := s.check(objstore.VerbDelete, key)
+		if err == nil {
+			err = s.Store.Delete(ctx, key)
+		}
+		outcome.Record(err, key)
 	}
-	return s.Store.Delete(ctx, keys...)
+	return outcome.OrNil()
 }
 
 func (s *store) List(ctx context.Context, prefix, after string) iter.Seq2[objstore.Info, error] {

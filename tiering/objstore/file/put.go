@@ -174,30 +174,37 @@ func (s *Store) Delete(ctx context.Context, keys ...string) error {
 	if err := s.checkCall(ctx, objstore.VerbDelete, keys...); err != nil {
 		return err
 	}
+	var outcome objstore.DeleteError
 	var folders []string
-	seen := map[string]bool{}
+	removed := map[string][]string{} // by folder
 	for _, key := range keys {
 		if err := s.checkCall(ctx, objstore.VerbDelete); err != nil {
-			return err
+			outcome.Record(err, key)
+			break
 		}
 		_, err := s.stat(key)
 		if err == nil {
 			err = s.fs.Remove(s.path(key))
 		}
 		if err != nil && !errors.Is(err, os.ErrNotExist) {
-			return s.wrapError(objstore.VerbDelete, key, err)
+			outcome.Record(s.wrapError(objstore.VerbDelete, key, err), key)
+			continue
 		}
-		if dir := path.Dir(s.path(key)); !seen[dir] {
-			seen[dir] = true
+		dir := path.Dir(s.path(key))
+		if removed[dir] == nil {
 			folders = append(folders, dir)
 		}
+		removed[dir] = append(removed[dir], key)
 	}
+	// A key counts as deleted only once its folder is synced.
 	for _, dir := range folders {
-		if err := s.pruneEmptyParents(dir); err != nil {
-			return s.wrapError(objstore.VerbDelete, "", err)
+		err := s.pruneEmptyParents(dir)
+		if err != nil {
+			err = s.wrapError(objstore.VerbDelete, "", err)
 		}
+		outcome.Record(err, removed[dir]...)
 	}
-	return nil
+	return outcome.OrNil()
 }
 
 // pruneEmptyParents removes a folder and those above it while they are empty, and

@@ -98,3 +98,21 @@ func TestFolderThatCannotBeUsedYet(t *testing.T) {
 		}
 	}
 }
+
+func TestARefusedFileKeepsNoOther(t *testing.T) {
+	s := open(t, disktest.NewFault(disktest.NewCrash(1), func(op disktest.Op) error {
+		if op.Kind == disktest.OpRemove && op.Name == "/var/tier/held" {
+			return os.ErrPermission
+		}
+		return nil
+	}), "/var/tier")
+	keys := []string{"held", "later"}
+	for _, key := range keys {
+		require.NoError(t, putOne(s, key))
+	}
+	err := s.Delete(t.Context(), keys...)
+	require.ErrorIs(t, err, objstore.ErrAccess)
+	require.Equal(t, []string{"later"}, objstore.DeletedKeys(keys, err))
+	_, err = s.Head(t.Context(), "later")
+	require.ErrorIs(t, err, objstore.ErrNotFound)
+}

@@ -8,8 +8,6 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"golang.org/x/sync/errgroup"
-
 	"strandline/tiering/objstore"
 )
 
@@ -129,17 +127,4 @@ func ContentType(o objstore.PutOptions) string {
 		return "application/octet-stream"
 	}
 	return o.ContentType
-}
-
-// parallelDeletesMax is how many single-key DELETEs run in parallel, so that a batch fits the deadline of one request.
-const parallelDeletesMax = 16
-
-// DeleteEach deletes keys with one request each.
-func DeleteEach(ctx context.Context, keys []string, deleteOne func(context.Context, string) error) error {
-	g, ctx := errgroup.WithContext(ctx)
-	g.SetLimit(parallelDeletesMax)
-	for _, key := range keys {
-		g.Go(func() error { return deleteOne(ctx, key) })
-	}
-	return g.Wait()
 }

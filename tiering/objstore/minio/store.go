@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"iter"
+	"slices"
 
 	miniogo "github.com/minio/minio-go/v7"
 
@@ -77,8 +78,8 @@ func (s *Store) deleteOne(ctx context.Context, key string) error {
 	return httpstore.IgnoreNotFound(s.wrapError(ctx, objstore.VerbDelete, key, err))
 }
 
-// deleteMany deletes keys in one request, which always carries a Content-MD5. minio-go does not report keys that the store
-// rejects with "InvalidArgument", but the keys were validated beforehand.
+// deleteMany deletes keys in one request, which always carries a Content-MD5. minio-go hides the keys that the store
+// rejects with "InvalidArgument", so keys without a result are deleted singly.
 func (s *Store) deleteMany(ctx context.Context, keys []string, _ s3proto.Checksum) error {
 	objects := func(yield func(miniogo.ObjectInfo) bool) {
 		for _, key := range keys {
@@ -91,12 +92,27 @@ func (s *Store) deleteMany(ctx context.Context, keys []string, _ s3proto.Checksu
 	if err != nil {
 		return s.wrapError(ctx, objstore.VerbDelete, "", err)
 	}
+	var outcome objstore.DeleteError
+	answered := make(map[string]bool, len(keys))
 	for r := range results {
-		if err := httpstore.IgnoreNotFound(s.wrapError(ctx, objstore.VerbDelete, r.ObjectName, r.Err)); err != nil {
+		err := s.wrapError(ctx, objstore.VerbDelete, r.ObjectName, r.Err)
+		if err != nil && len(answered) == 0 && !isErrorOfOneKey(r.Err) {
 			return err
 		}
+		if slices.Contains(keys, r.ObjectName) {
+			answered[r.ObjectName] = true
+			outcome.Record(httpstore.IgnoreNotFound(err), r.ObjectName)
+		}
 	}
-	return s.Check(ctx, objstore.VerbDelete)
+	unanswered := slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return answered[key] })
+	outcome.Record(httpstore.DeleteEach(ctx, unanswered, s.deleteOne), unanswered...)
+	return outcome.OrNil()
+}
+
+// isErrorOfOneKey tells an entry of a DeleteObjects result from a failed request, whose error minio-go repeats for every key.
+func isErrorOfOneKey(err error) bool {
+	response := errorResponseOf(err)
+	return response.Code != "" && response.Status == 0
 }
 
 // List implements objstore.Store.

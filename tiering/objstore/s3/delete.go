@@ -2,7 +2,7 @@ package s3
 
 import (
 	"context"
-	"fmt"
+	"slices"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -38,14 +38,22 @@ func (s *Store) deleteMany(ctx context.Context, keys []string, sum s3proto.Check
 	if err != nil {
 		return s.wrapError(ctx, objstore.VerbDelete, "", err)
 	}
+	failed := make(map[string]error, len(out.Errors))
 	for _, e := range out.Errors {
-		if code := aws.ToString(e.Code); code != "NoSuchKey" {
-			failed := s.wrapError(ctx, objstore.VerbDelete, aws.ToString(e.Key),
-				&smithy.GenericAPIError{Code: code, Message: aws.ToString(e.Message)})
-			return fmt.Errorf("%d of %d objects not deleted, the first: %w", len(out.Errors), len(keys), failed)
+		key, code := aws.ToString(e.Key), aws.ToString(e.Code)
+		if code == "NoSuchKey" {
+			continue
+		}
+		failed[key] = s.wrapError(ctx, objstore.VerbDelete, key, &smithy.GenericAPIError{Code: code, Message: aws.ToString(e.Message)})
+		if !slices.Contains(keys, key) {
+			return failed[key] // the error may belong to any of the keys
 		}
 	}
-	return nil
+	var outcome objstore.DeleteError
+	for _, key := range keys {
+		outcome.Record(failed[key], key)
+	}
+	return outcome.OrNil()
 }
 
 // onlyContentMD5 makes DeleteObjects send Content-MD5 instead of the CRC32 header that the SDK always adds.

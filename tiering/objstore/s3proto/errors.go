@@ -95,6 +95,8 @@ func (a ErrorResponse) diagnose() httpstore.Diagnosis {
 	case known:
 	case a.Status == http.StatusBadRequest && a.mentionsChecksum(), a.Status == http.StatusNotImplemented:
 		v = httpstore.Diagnosis{Class: objstore.ErrInvalid, Remedy: checksumRemedy}
+	case a.Status == 0 && (a.Code == "InvalidArgument" || a.Code == "InvalidRequest"): // one key of DeleteObjects has no status
+		v.Class = objstore.ErrInvalid
 	case a.Status == http.StatusNotFound:
 		v.Class = objstore.ErrNotFound
 	case a.Status == http.StatusPreconditionFailed:

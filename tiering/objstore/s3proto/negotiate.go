@@ -20,6 +20,7 @@ type DriverCalls struct {
 	Head      func(ctx context.Context, key string, withChecksum bool) (objstore.Info, error)
 	DeleteOne func(ctx context.Context, key string) error
 	// DeleteMany sends one DeleteObjects request, using the checksum algorithm sum if the client library supports it.
+	// If only some keys fail, it returns an *objstore.DeleteError.
 	DeleteMany func(ctx context.Context, keys []string, sum Checksum) error
 	Versioned  func(ctx context.Context) (status string, err error)
 }
@@ -170,30 +171,44 @@ func (s *Session) Delete(ctx context.Context, keys ...string) error {
 	if len(keys) == 1 {
 		return s.send.DeleteOne(ctx, keys[0])
 	}
+	var outcome objstore.DeleteError
 	for batch := range slices.Chunk(keys, s.Config.PageKeys) {
-		if err := s.deleteBatch(ctx, batch); err != nil {
-			return err
+		err := s.deleteBatch(ctx, batch)
+		outcome.Record(err, batch...)
+		if objstore.IsRetriable(err) || !objstore.MayDeleteMore(err) {
+			break
 		}
 	}
-	return nil
+	return outcome.OrNil()
 }
 
 // deleteBatch tries DeleteObjects with each candidate checksum, and falls back to one DELETE per key.
 func (s *Session) deleteBatch(ctx context.Context, keys []string) (err error) {
 	forms, i := deleteChecksumCandidates(s.configuredChecksum), s.currentDialect().deleteForm
 	for ; i < len(forms); i++ {
-		if err = s.send.DeleteMany(ctx, keys, forms[i]); !headersRejected(err) {
+		err = s.send.DeleteMany(ctx, keys, forms[i])
+		if hasResultPerKey(err) || !headersRejected(err) {
 			break
 		}
 	}
-	if i == len(forms) || lacksDeleteObjects(err) {
+	switch {
+	case hasResultPerKey(err):
+	case i == len(forms) || lacksDeleteObjects(err):
 		err = httpstore.DeleteEach(ctx, keys, s.send.DeleteOne)
+	case errors.Is(err, objstore.ErrAccess):
+		// Some stores deny the whole request for one protected key. If no key can be deleted, the first error says it best.
+		singly := httpstore.DeleteEach(ctx, keys, s.send.DeleteOne)
+		if len(objstore.DeletedKeys(keys, singly)) > 0 {
+			err = singly
+		}
 	}
-	if err == nil {
+	if len(objstore.DeletedKeys(keys, err)) > 0 {
 		s.updateDialect(func(d *dialect) { d.deleteForm = i })
 	}
 	return err
 }
+
+func hasResultPerKey(err error) bool { return errors.As(err, new(*objstore.DeleteError)) }
 
 // lacksDeleteObjects reports whether err is a 404 response to DeleteObjects, which a gateway may not implement. The client
 // libraries turn that response into several different errors.
