@@ -34,6 +34,7 @@ type damaged struct {
 	*cluster
 	objects objstore.Store // past the faults
 	faults  *faultstore.Store
+	paths   []*storePath // by node, from 1 on
 	log     string
 }
 
@@ -57,7 +58,11 @@ func withFaults(t *testing.T, nodes int32, test func(*testing.T, *damaged), file
 		t.Cleanup(func() { time.Sleep(time.Minute) })
 		d := &damaged{objects: mem.New(), log: path}
 		d.faults = faultstore.New(d.objects, 1)
-		d.cluster = start(t, "the cluster", sim.Plain{Seed: 1, Nodes: nodes, Store: d.faults, Log: log, Configure: func(_ string, settings map[string]string) {
+		for range nodes {
+			d.paths = append(d.paths, newStorePath(d.faults))
+		}
+		storeOf := func(node int32) objstore.Store { return d.paths[node-1] }
+		d.cluster = start(t, "the cluster", sim.Plain{Seed: 1, Nodes: nodes, Store: d.faults, StoreOf: storeOf, Log: log, Configure: func(_ string, settings map[string]string) {
 			for _, file := range files {
 				maps.Copy(settings, file)
 			}
@@ -136,12 +141,14 @@ func (d *damaged) uncovered() []backup.FlushGap {
 }
 
 // bad is `tier verify`.
-func (d *damaged) bad() []verify.Finding {
+func (d *damaged) bad() []verify.Finding { return d.badOn(1) }
+
+func (d *damaged) badOn(node int32) []verify.Finding {
 	var p verify.Progress
 	for d.runs++; !p.Ended; {
 		req := kmsg.NewPtrDescribeClusterRequest()
 		req.UnknownTags.Set(api.ExtensionTag, fmt.Appendf(nil, "%s?run=%d&rate=0&seen=0", verify.Path, d.runs))
-		resp := get(d.cluster, func() (*kmsg.DescribeClusterResponse, error) { return req.RequestWith(ctx, d.client.Broker(1)) })
+		resp := get(d.cluster, func() (*kmsg.DescribeClusterResponse, error) { return req.RequestWith(ctx, d.client.Broker(int(node))) })
 		d.readStatus(verify.Path, &resp.UnknownTags, &p)
 	}
 	require.Empty(d.t, p.Error)

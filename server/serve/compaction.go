@@ -37,6 +37,7 @@ func (n *Node) startCompactor(context.Context) error {
 		Replica:  replicaLookupAs(n, func(p *partition.Partition) tiercompaction.Replica { return p }), Due: n.newReplicaWorkQueue(),
 		Topic: n.topic, Cleaner: n.replicas.Compaction.Config, Pace: n.replicas.Compaction.ThrottleIO,
 		Permit: n.location.MayUpload, CheckCatalog: n.sweeper.CheckCatalog, ExpediteUpload: n.archiver.ExpediteUpload, ReportBadObject: n.remote.ReportBadObject,
+		MayRewrite: n.location.MayRewrite, ConfirmRewrite: n.location.ConfirmRewrite,
 		IndexRoom: n.replicas.Compaction.HasIndexSpace, OnBusy: background.SetCompacting, Hook: n.cfg.Hook, Logger: n.cfg.Logger, Now: n.cfg.Now,
 	})
 	n.registry.MustRegister(metrics.TierCompaction(n.compactor))

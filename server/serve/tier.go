@@ -23,6 +23,8 @@ func (n *Node) startArchive(context.Context) error {
 		Workers: int(b.TierCopiers), Interval: b.TierTaskEvery,
 		AllowsOverlap:  func() bool { return n.meta.Image().UploadsMayOverlap() },
 		ReadFailures:   n.remote.StateFailures,
+		MayRewrite:     n.location.MayRewrite,
+		ConfirmRewrite: n.location.ConfirmRewrite,
 		UploadDeadline: b.TierUploadDeadline, Permit: n.location.MayUpload, Scratch: n.scratch.Create, Hook: n.cfg.Hook, Logger: n.cfg.Logger, Now: n.cfg.Now,
 	})
 	n.registry.MustRegister(n.archiver.Collectors()...)

@@ -12,7 +12,7 @@ import (
 func (n *Node) newVerifier() *verify.Service {
 	v := verify.NewService(verify.Config{
 		Store: n.store, Catalog: n.Catalog(), Image: n.meta.Image, Layout: n.ownership.Check, CatchUp: n.catchUpCatalog, Sweeper: n.sweeper,
-		Remote: n.remote, Save: n.repairs.SaveFindings, Self: n.status.Self, Mesh: n.mesh,
+		Remote: n.remote, Save: n.repairs.SaveFindings, Self: n.status.Self, Mesh: n.mesh, ConfirmPath: n.location.ConfirmPath,
 	})
 	n.onClose("verify", func(context.Context) error {
 		v.Close()
@@ -28,7 +28,7 @@ func (n *Node) newVerifier() *verify.Service {
 func (n *Node) openObjectRepairer(context.Context) error {
 	n.repairs = repair.Open(repair.Config{
 		Self: n.mesh.Self().Node, Store: n.store, Ownership: n.ownership, Remote: n.remote, Image: n.meta.Image, Catalog: n.Catalog(),
-		Submitter: n.meta, CatchUp: n.catchUpCatalog, Mesh: n.mesh, Files: n.storeFiles(),
+		Checker: n.location.Checker, Submitter: n.meta, CatchUp: n.catchUpCatalog, Mesh: n.mesh, Files: n.storeFiles(),
 		Replica: replicaLookupAs(n, func(p *partition.Partition) *partition.Partition { return p }),
 		Permit:  n.location.MayUpload, Limit: &n.tierLimits.copy, Scratch: n.scratch.Create, UploadDeadline: n.cfg.Broker.TierUploadDeadline,
 		Logger: n.cfg.Logger, Now: n.cfg.Now,

@@ -86,6 +86,10 @@ type Config struct {
 	// Permit returns an error if uploads are currently forbidden, and logs that error itself. If Permit is nil,
 	// uploads are always allowed.
 	Permit func() error
+	// MayRewrite and ConfirmRewrite ask the other brokers before and after an upload of an import; see location.Checker.
+	// They may be nil.
+	MayRewrite     func(context.Context) error
+	ConfirmRewrite func(context.Context, location.Object) error
 	// Limit bounds the bytes of segments that are uploaded. Nil: no limit.
 	Limit *ratelimit.Limiter
 	// Scratch creates a temporary file of at most the given size, used to build an object's key block (its record
@@ -128,6 +132,12 @@ func (c *Config) setDefaults() {
 	}
 	if c.Permit == nil {
 		c.Permit = func() error { return nil }
+	}
+	if c.MayRewrite == nil {
+		c.MayRewrite = func(context.Context) error { return nil }
+	}
+	if c.ConfirmRewrite == nil {
+		c.ConfirmRewrite = func(context.Context, location.Object) error { return nil }
 	}
 	if c.Limit == nil {
 		c.Limit = new(ratelimit.Limiter)

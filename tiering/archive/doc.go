@@ -35,6 +35,8 @@
 //   - A10 A slow link does not stop uploads. A partition overlaps only as many as the
 //     link has just carried in an eighth of the deadline. The deadline stretches, see
 //     tiering/upload.
+//   - A11 An imported object is published only after other brokers have found it (location S7).
+//     It may take the place of intact objects, and no replica can repair it.
 //
 // Goroutines: a scheduler, Config.Workers workers, one for each upload, and three that
 // probe, watch and inspect the store; Close cancels them and waits.

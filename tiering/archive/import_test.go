@@ -1,6 +1,7 @@
 package archive_test
 
 import (
+	"context"
 	"fmt"
 	"sync/atomic"
 	"testing"
@@ -15,6 +16,7 @@ import (
 	"strandline/metadata/config"
 	"strandline/metadata/request"
 	"strandline/tiering/archive/tiertest"
+	"strandline/tiering/location"
 )
 
 func compactInTier(t *config.Topic) {
@@ -199,5 +201,27 @@ func TestLeaderWithoutTheHeadOfTheLogImportsNothing(t *testing.T) {
 		r.SetLogStartOffset(head)
 		w.pass(time.Minute)
 		w.requireArchived(r, end)
+	})
+}
+
+func TestAnImportWaitsUntilOtherBrokersFindItsObjects(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1)
+		var shared atomic.Bool
+		w.cfg.ConfirmRewrite = func(context.Context, location.Object) error {
+			if !shared.Load() {
+				return location.ErrUnconfirmed
+			}
+			return nil
+		}
+		r := w.replicas[0]
+		r.AddSegment(20, 200)
+		w.demandImport(r)
+		w.start()
+		w.pass(time.Minute)
+		require.Zero(t, w.summary(r).LiveCount)
+		shared.Store(true)
+		w.pass(time.Minute)
+		require.True(t, w.live(r)[0].Object.Imported)
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"strandline/internal/cluster"
 	"strandline/internal/planted"
 	"strandline/metadata/request"
+	"strandline/tiering/location"
 	"strandline/tiering/objstore"
 	"strandline/tiering/segmentobject"
 	"strandline/tiering/upload"
@@ -83,6 +84,11 @@ func (a *Archiver) archivePartition(ctx context.Context, t *partitionTask) (more
 		}
 		if err := a.cfg.Permit(); err != nil {
 			return false, fmt.Errorf("%w: %w", errUploadNotPermitted, err)
+		}
+		if s.summary.Importing() {
+			if err := a.cfg.MayRewrite(ctx); err != nil {
+				return false, err
+			}
 		}
 		segment, found, err := firstSegmentWithBatches(r, s.archivable, s.summary.RemoteEnd)
 		if !found {
@@ -247,6 +253,9 @@ func (a *Archiver) upload(ctx context.Context, r Replica, f *uploadAttempt) erro
 	}
 	a.health.putSucceeded()
 	f.object = object.Summary()
+	if f.imported {
+		return a.cfg.ConfirmRewrite(ctx, location.Object{Key: f.in.span.Key, Bytes: object.Size()}) // A11
+	}
 	return nil
 }
 

@@ -79,6 +79,9 @@ type Config struct {
 	CheckCatalog func(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch) error
 	// ExpediteUpload asks the archiver to upload the sealed records below an offset now.
 	ExpediteUpload func(tp cluster.TopicPartition, below cluster.Offset)
+	// MayRewrite and ConfirmRewrite ask the other brokers before a rewrite and after its upload; see location.Checker.
+	MayRewrite     func(context.Context) error
+	ConfirmRewrite func(context.Context, location.Object) error
 	// Pace waits until the rate limit allows a transfer of the given size.
 	Pace func(ctx context.Context, bytes int64) error
 	// IndexRoom reports whether the key index may grow.
@@ -96,6 +99,12 @@ type Config struct {
 func (c *Config) setDefaults() {
 	if c.ExpediteUpload == nil {
 		c.ExpediteUpload = func(cluster.TopicPartition, cluster.Offset) {}
+	}
+	if c.MayRewrite == nil {
+		c.MayRewrite = func(context.Context) error { return nil }
+	}
+	if c.ConfirmRewrite == nil {
+		c.ConfirmRewrite = func(context.Context, location.Object) error { return nil }
 	}
 	if c.LowerPriority == nil {
 		c.LowerPriority = background.Enter

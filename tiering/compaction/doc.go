@@ -4,8 +4,8 @@
 // Owns: the planner, a pure function of the catalog, the key index's counts, the
 // settings and the time; the filter; and the Compactor, which carries out the plan.
 //
-// May not touch: local logs, manifests, the cache of remote reads. It deletes no
-// object.
+// May not touch: local logs, manifests, the cache of remote reads. It deletes only
+// its own unconfirmed outputs.
 //
 // # A turn
 //
@@ -46,6 +46,8 @@
 //     would forbid it. So the first swap waits until the leader's earlier log is uploaded.
 //   - X9 Work that max.compaction.lag.ms waits for has the usual priority, and waits for
 //     no turn with a low one.
+//   - X10 A swap waits until other brokers have found the output (location S7). A leader whose
+//     path leads to a copy of the store would otherwise retire the inputs for nothing.
 //
 // Goroutines: a scheduler, and the workers that background.Workers allows; Close
 // cancels them and waits. The local cleaner has its own workers, so that a slow store

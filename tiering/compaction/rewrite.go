@@ -18,6 +18,7 @@ import (
 	"strandline/internal/planted"
 	"strandline/metadata/catalog"
 	"strandline/metadata/request"
+	"strandline/tiering/location"
 	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
 	"strandline/tiering/segmentobject"
@@ -103,6 +104,9 @@ func (r *rewrite) run(ctx context.Context) error {
 // checkMayWrite asks whether this broker may write to the store, before anything is downloaded.
 func (r *rewrite) checkMayWrite(ctx context.Context) (manifest.Layout, error) {
 	if err := r.cfg.mayRewrite(ctx, r.task.tp, r.task.epoch); err != nil && !planted.On(planted.SwapByDeposedLeader) {
+		return manifest.Layout{}, err
+	}
+	if err := r.cfg.MayRewrite(ctx); err != nil {
 		return manifest.Layout{}, err
 	}
 	return r.cfg.Ownership.Check(ctx)
@@ -255,7 +259,12 @@ func (r *rewrite) uploadAndSwap(ctx context.Context, output *segmentobject.Objec
 	return err
 }
 
+// swap makes the output live once the other brokers have found it (X10). Otherwise it deletes the output, which may lie
+// in a store that the sweeper never sees. That is safe, because no swap has named it.
 func (r *rewrite) swap(ctx context.Context, summary request.ObjectSummary) (err error) {
+	if err := r.cfg.ConfirmRewrite(ctx, location.Object{Key: r.span.Key, Bytes: summary.ObjectBytes}); err != nil {
+		return errors.Join(err, r.cfg.Ownership.Delete(ctx, r.span.Key))
+	}
 	req := request.SwapSegments{Partition: r.task.tp, LeaderEpoch: r.task.epoch, Output: r.span.ID, Object: summary, FilteredAt: r.s.position}
 	for i := range r.inputs {
 		req.Inputs = append(req.Inputs, r.inputs[i].ID)

@@ -62,6 +62,8 @@ type Checker struct {
 	done   sync.WaitGroup
 	wake   chan struct{}
 	holds  atomic.Pointer[func() bool] // reports whether this broker holds its claim; set by Start
+	// rewriteUnconfirmed is set from a failed ConfirmRewrite until the next confirmation.
+	rewriteUnconfirmed atomic.Bool
 
 	mu          sync.Mutex
 	comparisons map[cluster.BrokerID]brokerComparison

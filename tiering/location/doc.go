@@ -37,6 +37,10 @@
 //     (O2). So a cloned cluster gains nothing from the one claim that a
 //     stopped broker of the original has released.
 //   - S5 A store or broker that does not answer is never taken for a different store.
+//   - S6 A path can change while a broker runs. So a repair replaces an object only after
+//     another broker has found the new one, unless the cluster has no other broker.
+//   - S7 The output of compaction or of an import goes live only after another broker has
+//     found it, and most brokers that answer have it. It does not wait for fenced brokers.
 //
 // Goroutines: one renews the claim and one compares stores, each from Start to Close.
 // There is one more per broker asked, and one that cancels a deletion with the lease.
@@ -44,6 +48,6 @@
 // Errors: *RefusedError for a start with the wrong store. ErrOwnedByOtherCluster for a location of
 // another cluster, ErrClaimedByDiskCopy for one that another process of this broker has, and
 // ErrClaimUncertain while that is not known or the claim cannot be renewed.
-// ErrDifferentStores and ErrSharingUnproved for a comparison. Damaged and newer
-// objects give the errors of tiering/manifest.
+// ErrDifferentStores and ErrSharingUnproved for a comparison, and ErrUnconfirmed for S6 and S7.
+// Damaged and newer objects give the errors of tiering/manifest.
 package location

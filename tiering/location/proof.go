@@ -66,6 +66,9 @@ func (c *Checker) registerHandlers() {
 		}
 		return err == nil, err
 	})
+	peer.Handle(c.cfg.Mesh, methodFindObjects, scope, func(ctx context.Context, _ peer.Identity, s search) (searchResult, error) {
+		return c.searchOwnStore(ctx, s)
+	})
 }
 
 func (c *Checker) fetchStoreInfo(ctx context.Context, to peer.Endpoint) (brokerStoreInfo, error) {
@@ -100,16 +103,25 @@ func (c *Checker) compareStoreWithPeer(ctx context.Context, to peer.Endpoint) st
 }
 
 func (c *Checker) peerSeesTestObject(ctx context.Context, to peer.Endpoint) (seen bool, err error) {
+	err = c.withTestObject(ctx, func(token cluster.UUID, _ Object) (err error) {
+		seen, err = peer.Call[bool](ctx, c.cfg.Mesh, to, methodReadTestObject, token)
+		return err
+	})
+	return seen, err
+}
+
+// withTestObject writes an object under a new random key, calls use, and deletes the object.
+func (c *Checker) withTestObject(ctx context.Context, use func(token cluster.UUID, test Object) error) error {
 	token := cluster.NewUUID()
 	key := c.sharingTestObjectKey(token)
 	if _, err := c.cfg.Store.Put(ctx, key, objstore.NewBytesBody(token[:]), objstore.PutOptions{}); err != nil {
-		return false, err
+		return err
 	}
-	seen, err = peer.Call[bool](ctx, c.cfg.Mesh, to, methodReadTestObject, token)
+	err := use(token, Object{Key: key, Bytes: int64(len(token))})
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanUpTimeout)
 	defer cancel()
 	if err := c.cfg.Store.Delete(ctx, key); err != nil {
 		c.cfg.Logger.Debug("a proof object stays in the store", "key", key, "error", err)
 	}
-	return seen, err
+	return err
 }

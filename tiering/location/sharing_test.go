@@ -23,6 +23,7 @@ type broker struct {
 	*location.Checker
 	endpoint      peer.Endpoint
 	host          *memnet.Host
+	mesh          *peer.Mesh
 	holds, fenced atomic.Bool
 }
 
@@ -35,6 +36,7 @@ func newBrokers(t *testing.T, cfg location.CheckerConfig, stores ...objstore.Sto
 		name := fmt.Sprint("host", i)
 		b := &broker{host: network.Host(name), endpoint: peer.Endpoint{Node: cluster.BrokerID(i), Address: name + ":9093"}}
 		mesh := peer.New(b.host, peer.Identity{Node: b.endpoint.Node})
+		b.mesh = mesh
 		l, err := b.host.Listen(b.endpoint.Address)
 		require.NoError(t, err)
 		mesh.Split(l, peer.Controller, peer.Guard{})

@@ -3,7 +3,8 @@
 // manifest can take one object for the other.
 //
 // Owns: the repairs, and the file bad-objects.json. May not touch: the logs, other than to
-// read them. It deletes no object. tiering/remotelog keeps the findings and the local copies.
+// read them. It deletes only its own unconfirmed uploads. tiering/remotelog keeps the findings
+// and the local copies.
 //
 // Invariants:
 //
@@ -15,6 +16,8 @@
 //     file and asks the other brokers before it opens its logs.
 //   - M4 Several replicas may repair one object. The catalog takes the first swap, and the
 //     sweeper deletes the other uploads.
+//   - M5 In a cluster, the swap waits until another broker has found the new object (location S6).
+//     This broker's path may lead to a copy of the store, where an intact object only looks bad.
 //
 // Goroutines: one shares the findings, with one more for each broker that it calls, and one
 // repairs. Close cancels them and waits.

@@ -41,6 +41,7 @@ type Config struct {
 	Self      cluster.BrokerID
 	Store     objstore.Store
 	Ownership *location.Ownership
+	Checker   *location.Checker
 	Remote    *remotelog.Log
 	Image     func() *image.Image
 	Catalog   watch.Catalog

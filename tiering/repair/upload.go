@@ -13,6 +13,7 @@ import (
 	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
 	"strandline/metadata/request"
+	"strandline/tiering/location"
 	"strandline/tiering/objstore"
 	"strandline/tiering/remotelog"
 	"strandline/tiering/segmentobject"
@@ -114,7 +115,11 @@ func (r *Repairer) buildObject(p *partition.Partition, old catalog.Segment, in *
 func (r *Repairer) uploadAndSwap(p *partition.Partition, old catalog.Segment, object *segmentobject.Object, t *task) error {
 	tp, in, allowed := p.TopicPartition(), &t.intent, t.timeout.Scale(r.cfg.UploadDeadline)
 	span, epoch := in.span, in.span.LeaderEpoch
+	bad := location.Object{Key: old.Key, Bytes: old.Object.ObjectBytes}
 	if in.cancelAt.IsZero() {
+		if err := r.cfg.Checker.MayRepair(r.ctx, bad); err != nil {
+			return err
+		}
 		if err := r.cfg.Limit.Take(object.Size()).Wait(r.ctx); err != nil {
 			return err
 		}
@@ -131,7 +136,8 @@ func (r *Repairer) uploadAndSwap(p *partition.Partition, old catalog.Segment, ob
 	options.DefaultClass = p.Settings().TierCompacted
 	err := upload.Put(ctx, r.cfg.Store, span.Key, object, options, allowed)
 	if t.timeout.Failed(err); err == nil {
-		err = r.submit(request.SwapSegments{Partition: tp, LeaderEpoch: epoch, Inputs: []cluster.SegmentID{old.ID}, Output: span.ID, Object: object.Summary()})
+		swap := request.SwapSegments{Partition: tp, LeaderEpoch: epoch, Inputs: []cluster.SegmentID{old.ID}, Output: span.ID, Object: object.Summary()}
+		err = r.swapIfConfirmed(swap, location.Object{Key: span.Key, Bytes: object.Size()}, bad)
 	} else if !errors.Is(err, objstore.ErrExists) && !errors.Is(err, objstore.ErrUploadNotAborted) {
 		return err
 	}
@@ -143,6 +149,15 @@ func (r *Repairer) uploadAndSwap(p *partition.Partition, old catalog.Segment, ob
 	r.sweeper.WriteManifestsNow()
 	r.cfg.Logger.Info("a bad object was uploaded again from this replica", "topic", p.Topic(), "partition", tp.Partition, "key", old.Key, "new_key", span.Key)
 	return nil
+}
+
+// swapIfConfirmed submits the swap once another broker has found the upload (M5). Otherwise it deletes the upload, which
+// may lie in a store that the sweeper never sees. That is safe, because no swap has named it.
+func (r *Repairer) swapIfConfirmed(swap request.SwapSegments, uploaded, bad location.Object) error {
+	if err := r.cfg.Checker.ConfirmRepair(r.ctx, uploaded, bad); err != nil {
+		return errors.Join(err, r.cfg.Ownership.Delete(r.ctx, uploaded.Key))
+	}
+	return r.submit(swap)
 }
 
 func (r *Repairer) submit(req request.Request) error {

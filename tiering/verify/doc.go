@@ -12,6 +12,8 @@
 //   - Y3 A run ends when its command stops asking for it.
 //   - Y4 Every broker that answers has a run's verdict before the command ends. So the findings
 //     outlive a restart of this broker, and any leader's reads can lead to another check.
+//   - Y5 A broker clears findings only if it reads the same store as most others. An object
+//     that is intact in a copy of the store must not release the replicas' local segments.
 //
 // Goroutines: one for each run, its readers, and one that checks findings again; Close cancels them and waits.
 //

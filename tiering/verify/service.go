@@ -41,7 +41,9 @@ type Config struct {
 	Layout func(context.Context) (manifest.Layout, error)
 	// CatchUp returns once the metadata has all that the controller has committed.
 	CatchUp func(context.Context) error
-	Sweeper *sweep.Sweeper
+	// ConfirmPath returns nil if this broker reads the same store as most others (Y5).
+	ConfirmPath func(context.Context) error
+	Sweeper     *sweep.Sweeper
 	// Remote records the bad objects that verifications find.
 	Remote *remotelog.Log
 	// Save makes the findings durable before a verification ends.
@@ -167,7 +169,8 @@ func (s *Service) findOrStartVerification(req Request) (*verification, error) {
 		defer close(r.ended)
 		began := time.Now()
 		err := r.verify(ctx)
-		s.broadcastResult(r.result(err == nil), began)
+		clears := err == nil && s.cfg.ConfirmPath(ctx) == nil
+		s.broadcastResult(r.result(clears), began)
 		s.cfg.Save()
 		s.mu.Lock()
 		s.reading[req.Capped]--

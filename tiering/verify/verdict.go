@@ -86,10 +86,15 @@ func (s *Service) ConfirmFinding(ctx context.Context, f remotelog.Finding) (bad 
 func (s *Service) recheckFinding(ctx context.Context, r *verification, f remotelog.Finding) (bad bool, _ error) {
 	began := time.Now()
 	found, err := r.recheck(ctx, f)
-	if bad = slices.ContainsFunc(found, func(b Finding) bool { return b.Key == f.Key }); err == nil && !bad {
-		s.broadcastResult(remotelog.VerifyResult{Keys: []string{f.Key}}, began)
+	bad = slices.ContainsFunc(found, func(b Finding) bool { return b.Key == f.Key })
+	if bad || err != nil {
+		return bad, err
 	}
-	return bad, err
+	if err := s.cfg.ConfirmPath(ctx); err != nil {
+		return false, err
+	}
+	s.broadcastResult(remotelog.VerifyResult{Keys: []string{f.Key}}, began)
+	return false, nil
 }
 
 // recheck reads the object of a finding again, with the checks of a verification.

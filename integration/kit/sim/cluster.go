@@ -60,6 +60,8 @@ type Cluster struct {
 	successor *Cluster
 	// configure has the last word on a node's settings. It may be nil.
 	configure func(host string, settings map[string]string)
+	// storeOf is Plain.StoreOf. It may be nil.
+	storeOf func(node int32) objstore.Store
 	// defaults leaves out the plan's short timers.
 	defaults bool
 

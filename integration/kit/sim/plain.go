@@ -29,6 +29,8 @@ type Plain struct {
 	Defaults bool
 	// Configure may change the settings of the node on a host.
 	Configure func(host string, settings map[string]string)
+	// StoreOf, if set, returns the store that a node reaches in place of Store.
+	StoreOf func(node int32) objstore.Store
 }
 
 // Start starts all nodes, and does not wait until they are ready. A single node is a
@@ -41,6 +43,7 @@ func (p Plain) Start() *Cluster {
 	}
 	c.net.SetLatency(100 * time.Microsecond)
 	c.configure, c.defaults = p.Configure, p.Defaults
+	c.storeOf = p.StoreOf
 	if p.Defaults {
 		c.limits = quorum.DefaultRaftLogLimits
 	}

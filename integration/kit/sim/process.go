@@ -65,7 +65,11 @@ func (c *Cluster) Start(node int32, alone bool) {
 	m := c.machines[node-1]
 	p := &process{cluster: c, machine: m, version: m.version, host: c.net.Host(c.hostOf(node)), disk: m.currentDisk(), dead: make(chan struct{})}
 	p.ctx, p.cancel = context.WithCancelCause(context.Background())
-	p.storeFaults = faultstore.New(storeLink{c.store, p}, c.rng.Uint64())
+	store := c.store
+	if c.storeOf != nil {
+		store = c.storeOf(node)
+	}
+	p.storeFaults = faultstore.New(storeLink{store, p}, c.rng.Uint64())
 	p.logger = slog.New(slog.NewTextHandler(liveLog{p, c.log}, nil)).With("on", fmt.Sprint(c.hostPrefix, node))
 	p.metrics = prometheus.NewRegistry()
 	p.logger.Info("START")
