@@ -32,12 +32,13 @@ func TestManyBrokers(t *testing.T) {
 	store := t.TempDir()
 	c := kit.NewClusterOn(t, ownSessions{t}, 3, map[string]string{
 		"remote.store.url": "file://" + store, "bucket.write.min.bytes": "0", "bucket.write.linger.ms": "10", "bucket.write.retention.ms": "20000",
+		"bucket.write.adaptive.enable": "false", // the producer waits for each record
 	})
 	for range size - 3 {
 		c.Add(nil)
 	}
 	for _, s := range c.InZones().Nodes {
-		useBuild(s, previous)
+		s.Build = previous
 	}
 	began := time.Now()
 	done := func(step string) {
@@ -58,7 +59,7 @@ func TestManyBrokers(t *testing.T) {
 		require.Zero(t, s.Metric("strandline_bucket_bundles_total", `result="missing"`))
 		s.Signal(syscall.SIGTERM)
 		require.Zero(t, s.Wait(kit.ClusterTimeout))
-		useBuild(s, "")
+		s.Build = ""
 		c.Start(id)
 		c.AwaitInSync("t")
 		w.advance(2)

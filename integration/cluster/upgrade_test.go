@@ -21,18 +21,77 @@ import (
 	"strandline/integration/kit"
 )
 
-// TestRollingUpgrade upgrades a cluster from the last release node by node, goes back, and
-// upgrades again. Meanwhile clients use a tiered bucket topic, a group's offsets and a share
-// group. Each mix of the two builds also creates a topic and ends two transactions. At the
-// end, the first repair of an object raises the format level and locks the last release out.
+// TestRollingUpgrade upgrades a cluster from the last release, which has the same format level as
+// this build. So the first repair of an object raises the cluster's level while a node of the last
+// release runs, and every node can still go back afterwards.
 func TestRollingUpgrade(t *testing.T) {
 	// The build comes before t.Parallel, so that the compiler does not starve the clusters of other tests.
 	level := len(kit.Releases)
-	previous, ok := kit.EarlierBuild(t, cmp.Or(os.Getenv("TEST_UPGRADE_FROM"), kit.Releases[level]))
+	previous, _ := kit.EarlierBuild(t, cmp.Or(os.Getenv("TEST_UPGRADE_FROM"), kit.Releases[level]))
 	t.Parallel()
-	c := newKeyedCluster(t, 3)
-	for i, s := range c.Nodes {
-		useBuild(s, previous)
+	u := upgradeAllButNode3(t, previous, level)
+
+	require.NoError(t, os.Remove(u.object))
+	u.awaitRepair()
+	u.stop(1)
+	u.start(1, previous)
+	require.True(t, u.verifies())
+	u.stop(3)
+	u.start(3, "")
+	u.damaged.records()
+	u.clients.stopAndCheck()
+}
+
+// TestUpgradeFromLevel5 requires that a node of level 5 prevents a mirror and a repair, even while
+// it is stopped. Once it is upgraded, the repair raises the format level and locks that release out.
+func TestUpgradeFromLevel5(t *testing.T) {
+	kit.OnlyLong(t, "test-long-upgrades")
+	previous, _ := kit.EarlierBuild(t, kit.Releases[5])
+	t.Parallel()
+	u := upgradeAllButNode3(t, previous, 5)
+
+	const remedy = "level 6 of strandline.version on every node: upgrade node 3"
+	u.stop(3)
+	require.NoError(t, os.Remove(u.object))
+	_, refusal, code := u.Node(1).CLI("", "mirror", "create", "old", "--source", kit.Start(t, nil).Addr)
+	require.NotZero(t, code)
+	require.Contains(t, refusal, "Mirrors need "+remedy)
+	kit.Eventually(t, kit.ClusterTimeout, "the repair waits for node 3", func() bool {
+		require.False(t, u.verifies())
+		return strings.Contains(u.Node(1).Log()+u.Node(2).Log(), remedy)
+	})
+	require.Equal(t, levelBeforeRepair, u.Node(1).Feature(levelFeature))
+
+	u.start(3, "")
+	u.awaitRepair()
+	u.damaged.records()
+	u.clients.stopAndCheck()
+	u.useBuild(u.Node(3), previous)
+	buildIsRefused(t, u.Cluster, previous, levelAfterRepair)
+}
+
+// The format levels of a rollingUpgrade: that of its bucket topic, and that of a repair.
+const (
+	levelBeforeRepair = 5
+	levelAfterRepair  = 6
+)
+
+// rollingUpgrade is three nodes that change their builds under load.
+type rollingUpgrade struct {
+	*keyedCluster
+	previousLevel int // the highest that the earlier release supports
+	clients       *upgradeClients
+	damaged       *keyedTopic
+	object        string // the file of an object of damaged, whose records the replicas still have
+}
+
+// upgradeAllButNode3 upgrades a cluster from an earlier release node by node, goes back, and upgrades
+// nodes 1 and 2 again. Meanwhile clients use a tiered bucket topic, a group's offsets and a share
+// group. Each mix of the two builds also creates a topic and ends two transactions.
+func upgradeAllButNode3(t *testing.T, previous string, previousLevel int) *rollingUpgrade {
+	u := &rollingUpgrade{keyedCluster: newKeyedCluster(t, 3), previousLevel: previousLevel}
+	for i, s := range u.Nodes {
+		u.useBuild(s, previous)
 		s.Set("broker.rack", fmt.Sprint("zone-", i))
 		s.Set("offsets.topic.num.partitions", "3")
 		s.Set("transaction.state.log.num.partitions", "1")
@@ -40,69 +99,56 @@ func TestRollingUpgrade(t *testing.T) {
 		s.Set("bucket.write.linger.ms", "1")
 		s.Set("group.share.record.lock.duration.ms", "15000")
 	}
-	c.Start()
-	c.CreateTopic("t", 1, -1, "write.path=bucket", "internal.segment.bytes=4000", "local.retention.bytes=4000")
-	c.CreateTopic("once", 1, -1)
-	damaged := c.topic("damaged")
-	damaged.overwrite(2)
-	object := damaged.awaitUploaded()[0]
-	clients := startUpgradeClients(t, c.Cluster)
-	clients.advance()
+	u.Start()
+	u.CreateTopic("t", 1, -1, "write.path=bucket", "internal.segment.bytes=4000", "local.retention.bytes=4000")
+	u.CreateTopic("once", 1, -1)
+	u.damaged = u.topic("damaged")
+	u.damaged.overwrite(2)
+	u.object = u.damaged.awaitUploaded()[0]
+	u.clients = startUpgradeClients(t, u.Cluster)
+	u.clients.advance()
 
-	stop := func(id int32) {
-		c.Node(id).Signal(syscall.SIGTERM)
-		require.Zero(t, c.Node(id).Wait(kit.ClusterTimeout))
-	}
-	start := func(id int32, build string) {
-		useBuild(c.Node(id), build)
-		c.Start(id)
-		c.AwaitInSync("t", "once", "damaged", "__consumer_offsets", "__transaction_state")
-		clients.advance()
-	}
 	for step, build := range []string{"", "", "", previous, previous, previous, "", ""} {
 		id := int32(step%3 + 1)
-		stop(id)
-		start(id, build)
-		require.Equal(t, level, c.Node(id).Feature(levelFeature), "the upgrade alone raises nothing")
+		u.stop(id)
+		u.start(id, build)
+		require.Equal(t, levelBeforeRepair, u.Node(id).Feature(levelFeature), "the upgrade alone raises nothing")
 	}
+	return u
+}
 
-	// Node 3 is registered with the last release, so it prevents a mirror and a repair even while it is stopped.
-	stop(3)
-	require.NoError(t, os.Remove(object))
-	verifies := func() bool {
-		_, _, code := c.Node(1).CLI("", "tier", "verify", "damaged")
-		return code == 0
-	}
-	if ok {
-		_, refusal, code := c.Node(1).CLI("", "mirror", "create", "old", "--source", kit.Start(t, nil).Addr)
-		require.NotZero(t, code)
-		require.Contains(t, refusal, "Mirrors need level 6 of strandline.version on every node: upgrade node 3")
-		require.Equal(t, level, c.Node(1).Feature(levelFeature))
-		kit.Eventually(t, kit.ClusterTimeout, "the repair waits for node 3", func() bool {
-			require.False(t, verifies())
-			return strings.Contains(c.Node(1).Log()+c.Node(2).Log(), "level 6 of strandline.version on every node: upgrade node 3")
-		})
-	}
-	start(3, "")
-	kit.Eventually(t, 2*kit.ClusterTimeout, "the object is repaired, and every node knows the new level", func() bool {
-		return verifies() && !slices.ContainsFunc(c.Nodes, func(s *kit.Server) bool { return s.Feature(levelFeature) != level+1 })
-	})
-	damaged.records()
-	clients.stopAndCheck()
-	if ok {
-		useBuild(c.Node(3), previous)
-		buildIsRefused(t, c.Cluster, previous, level+1)
+// useBuild sets the binary of a node's next start. By default, a node writes no bundles for a
+// producer that waits for each record. The release of level 5 lacks that rule and its key.
+func (u *rollingUpgrade) useBuild(s *kit.Server, build string) {
+	s.Build = build
+	s.Set("bucket.write.adaptive.enable", "false")
+	if build != "" && u.previousLevel == 5 {
+		s.Set("bucket.write.adaptive.enable", "-")
 	}
 }
 
-// useBuild sets the binary of a node's next start. By default, this build writes no bundles
-// for a producer that waits for each record. The last release lacks the key for that.
-func useBuild(s *kit.Server, build string) {
-	s.Build = build
-	s.Set("bucket.write.adaptive.enable", "-")
-	if build == "" {
-		s.Set("bucket.write.adaptive.enable", "false")
-	}
+func (u *rollingUpgrade) stop(id int32) {
+	u.Node(id).Signal(syscall.SIGTERM)
+	require.Zero(u.t, u.Node(id).Wait(kit.ClusterTimeout))
+}
+
+// start starts a node with a build, and requires that the cluster then serves its clients.
+func (u *rollingUpgrade) start(id int32, build string) {
+	u.useBuild(u.Node(id), build)
+	u.Start(id)
+	u.AwaitInSync("t", "once", "damaged", "__consumer_offsets", "__transaction_state")
+	u.clients.advance()
+}
+
+func (u *rollingUpgrade) verifies() bool {
+	_, _, code := u.Node(1).CLI("", "tier", "verify", "damaged")
+	return code == 0
+}
+
+func (u *rollingUpgrade) awaitRepair() {
+	kit.Eventually(u.t, 2*kit.ClusterTimeout, "the object is repaired, and every node knows the new level", func() bool {
+		return u.verifies() && !slices.ContainsFunc(u.Nodes, func(s *kit.Server) bool { return s.Feature(levelFeature) != levelAfterRepair })
+	})
 }
 
 // upgradeClients use the topics "t" and "once" throughout an upgrade.

@@ -18,6 +18,7 @@
 //   - Level 4 adds a user, an ACL, a quota, compaction in the tier, a drained node, a
 //     deleted topic and a recovered one.
 //   - Level 5 adds a bucket topic, a share group, a Streams group and a schema.
+//   - Level 6 adds a repaired object, and a mirror whose source is gone.
 //
 // A lone broker must also grow into a cluster, and be able to go back to the release of
 // level 1 until a node joins. The short form uses the current build in that release's

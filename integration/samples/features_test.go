@@ -2,6 +2,7 @@ package samples
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
@@ -43,6 +45,8 @@ var features = []feature{
 		"group.streams.max.session.timeout.ms": "3600000", "group.streams.session.timeout.ms": "3600000",
 	}},
 	{5, writeSchema, checkSchema, map[string]string{"schema.registry.listeners": "http://127.0.0.1:0"}},
+	{6, writeRepair, nil, map[string]string{"bucket.write.adaptive.enable": "false"}}, // from this level on, writeBundle needs the key
+	{6, writeMirror, checkMirror, nil},
 }
 
 // writeReplicas fills a local, a tiered and a compacted topic in two leader epochs, and adds groups.
@@ -321,4 +325,49 @@ func writeSchema(c *sampleCluster) {
 
 func checkSchema(c *sampleCluster) {
 	require.Contains(c.t, c.run("schema", "get", "jobs-value"), "priority")
+}
+
+// writeRepair has a lost object uploaded again. The local copies then go, so only the repair holds its records.
+func writeRepair(c *sampleCluster) {
+	c.create("repaired", 1)
+	c.Write("repaired", 0, "kept")
+	c.seal("repaired")
+	var object struct{ Key, State string }
+	c.await("an object is uploaded", func() bool {
+		first, _, _ := strings.Cut(c.run("tier", "ls", "repaired", "-o", "json"), "\n")
+		return json.Unmarshal([]byte(first), &object) == nil && object.State == "live"
+	})
+	require.NoError(c.t, os.Remove(filepath.Join(c.dir, "bucket", object.Key)))
+	c.await("the object is repaired", func() bool {
+		_, _, code := kit.Run(c.Node(1).Build, "tier", "verify", "repaired", "-b", c.Node(1).Addr)
+		return code == 0
+	})
+	c.run("topic", "alter", "repaired", "--config", "local.retention.bytes=1")
+	c.awaitOnlyInTier("repaired", 1)
+}
+
+// writeMirror copies an aborted, a committed and an open transaction from a lone broker.
+func writeMirror(c *sampleCluster) {
+	source := kit.Start(c.t, map[string]string{"listeners": "PLAINTEXT://" + c.ports.mirrorSource()})
+	producer := client(c.t, source.Addr, kgo.TransactionalID("source"), kgo.DefaultProduceTopic("mirrored"), kgo.TransactionTimeout(10*time.Minute))
+	_, err := kadm.NewClient(producer).CreateTopic(c.t.Context(), 1, 1, map[string]*string{"retention.ms": new("-1")}, "mirrored")
+	require.NoError(c.t, err)
+	kit.Transact(c.t, producer, kgo.TryAbort, "aborted")
+	kit.Transact(c.t, producer, kgo.TryCommit, "committed")
+	require.NoError(c.t, producer.BeginTransaction())
+	require.NoError(c.t, producer.ProduceSync(c.t.Context(), kgo.StringRecord("open")).FirstErr())
+	c.run("mirror", "create", "old", "--source", source.Addr)
+	c.await("the records and markers are copied", func() bool {
+		ends, err := c.admin.ListEndOffsets(c.t.Context(), "mirrored")
+		return err == nil && ends["mirrored"][0].Offset == 5
+	})
+}
+
+// checkMirror requires that the copy is read-only until a failover, which aborts the open transaction.
+func checkMirror(c *sampleCluster) {
+	refused := c.Client(kgo.DefaultProduceTopic("mirrored")).ProduceSync(c.t.Context(), kgo.StringRecord("refused"))
+	require.ErrorIs(c.t, refused.FirstErr(), kerr.PolicyViolation)
+	c.run("mirror", "failover", "old", "--execute")
+	c.Write("mirrored", 0, "after")
+	require.Equal(c.t, []string{"committed", "after"}, c.readCommitted("mirrored", 2))
 }

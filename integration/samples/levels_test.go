@@ -61,8 +61,11 @@ func (p fixedPorts) Site(node int32) kit.Site {
 	return kit.Site{Client: client, BindClient: client, Controller: controller, BindController: controller, Admin: "127.0.0.1"}
 }
 
+// mirrorSource is the address of the cluster that a sample mirrors. It follows those of four nodes.
+func (p fixedPorts) mirrorSource() string { return p.addr(9) }
+
 // lock makes test runs on one machine take turns, and fails if another program has a port.
-func (p fixedPorts) lock(t *testing.T, nodes int32) {
+func (p fixedPorts) lock(t *testing.T) {
 	kit.Eventually(t, 5*kit.ClusterTimeout, p.addr(0)+" is free", func() bool {
 		held, err := net.Listen("tcp", p.addr(0))
 		if err == nil {
@@ -70,7 +73,7 @@ func (p fixedPorts) lock(t *testing.T, nodes int32) {
 		}
 		return err == nil
 	})
-	for n := range 2 * nodes {
+	for n := range int32(9) {
 		free, err := net.Listen("tcp", p.addr(n+1))
 		require.NoError(t, err)
 		require.NoError(t, free.Close())
@@ -83,6 +86,7 @@ type sampleCluster struct {
 	t        *testing.T
 	level    int
 	features []feature
+	ports    fixedPorts
 	dir      string // holds the bucket and a folder for each node
 	admin    *kadm.Client
 }
@@ -97,9 +101,9 @@ func newSampleCluster(t *testing.T, level int) *sampleCluster {
 			maps.Copy(set, f.settings)
 		}
 	}
-	ports := fixedPorts(26000 + 10*level) // below the ports that Linux hands out
-	ports.lock(t, 4)
-	c.Cluster = kit.NewClusterOn(t, ports, 3, set)
+	c.ports = fixedPorts(26000 + 10*level) // below the ports that Linux hands out
+	c.ports.lock(t)
+	c.Cluster = kit.NewClusterOn(t, c.ports, 3, set)
 	require.NoError(t, os.Mkdir(filepath.Join(c.dir, "bucket"), 0o755))
 	for i, s := range c.Nodes {
 		s.Dir = filepath.Join(c.dir, fmt.Sprint("node-", i+1))

@@ -338,9 +338,9 @@ type UnknownRecordError struct {
 func (e *UnknownRecordError) Error() string {
 	if e.Kind == 0 {
 		return fmt.Sprintf("the cluster's metadata needs a version that supports level %d of strandline.version, "+
-			"this one supports level %d: upgrade this node to a release after %s", e.Needs, Level, ReleaseOf(Level))
+			"this one supports level %d: upgrade this node to a later release", e.Needs, Level)
 	}
 	return fmt.Sprintf("metadata record of kind %d, version %d, is not known here: it needs a version that "+
-		"supports level %d of strandline.version, this one supports level %d: upgrade this node to a release after %s",
-		e.Kind, e.Version, e.Needs, Level, ReleaseOf(Level))
+		"supports level %d of strandline.version, this one supports level %d: upgrade this node to a later release",
+		e.Kind, e.Version, e.Needs, Level)
 }

@@ -13,7 +13,8 @@ import (
 // the cluster's finalised level, which may be lower.
 const Level cluster.FeatureLevel = 6
 
-// ReleaseOf returns the number of the first release that supports a level from 1 to Level. So far each release has added one.
+// ReleaseOf returns the number of the first release that supports a level from 1 to Level. Releases 0.1 to 0.6 each added one.
+// Release 0.7 adds none, so the next level needs a case here.
 func ReleaseOf(level cluster.FeatureLevel) string { return fmt.Sprintf("0.%d", level) }
 
 // ErrAboveLevel is returned by Encode for a record that needs a higher metadata level than the command has.
