@@ -115,13 +115,16 @@ func (s *storm) exchange(m *member) {
 		}
 		return nil
 	})
+	localStart := m.log.LocalStartOffset()
 	if err := m.arrive(); !errors.Is(err, ErrFencedLeaderEpoch) && !errors.Is(err, ErrUnknownLeaderEpoch) && !errors.Is(err, ErrNotLeader) {
 		require.NoError(s.t, err)
 	}
 	synctest.Wait()
 	m.fs.SetInjector(func(disktest.Op) error { return nil })
 	if crashed != nil {
-		s.restart(m, crashed, saved, syncsEveryAppend(&s.settings))
+		// A log that was being emptied, because the leader had deleted all its records, may reopen at a lower end.
+		emptied := m.log.LocalStartOffset() > localStart
+		s.restart(m, crashed, saved, syncsEveryAppend(&s.settings) && !emptied)
 	}
 }
 
