@@ -1,6 +1,7 @@
 package format
 
 import (
+	"bytes"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
@@ -21,7 +22,9 @@ var errTruncatedPayload = errors.New("the payload is cut short, or was written w
 type avroSizeChecker struct {
 	Budget
 	forJSON bool // also count what only the conversion to JSON needs
-	rest    []byte
+	// sortMaps makes the walk sort the entries of each map's block by key, in place.
+	sortMaps bool
+	rest     []byte
 }
 
 func (m *avroSizeChecker) readLong() (int64, error) {
@@ -120,17 +123,52 @@ func (m *avroSizeChecker) checkBlocks(n *avro.SchemaNode, depth int) error {
 		if err != nil || count == 0 {
 			return err
 		}
-		for range count {
-			if n.Type == "array" {
-				err = m.checkValue(n.Items, depth, 0)
-			} else if err = m.checkBytes(n); err == nil {
-				err = m.checkValue(n.Values, depth, 0)
-			}
-			if err != nil {
-				return err
-			}
+		if n.Type == "array" {
+			err = m.checkItems(n, count, depth)
+		} else {
+			err = m.checkEntries(n, count, depth)
+		}
+		if err != nil {
+			return err
 		}
 	}
+}
+
+func (m *avroSizeChecker) checkItems(n *avro.SchemaNode, count int64, depth int) error {
+	for range count {
+		if err := m.checkValue(n.Items, depth, 0); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (m *avroSizeChecker) checkEntries(n *avro.SchemaNode, count int64, depth int) error {
+	block := m.rest
+	var entries [][]byte
+	for range count {
+		start := m.rest
+		if err := m.checkBytes(n); err != nil {
+			return err
+		}
+		if err := m.checkValue(n.Values, depth, 0); err != nil {
+			return err
+		}
+		if m.sortMaps {
+			entries = append(entries, start[:len(start)-len(m.rest)])
+		}
+	}
+	if len(entries) > 1 {
+		slices.SortFunc(entries, func(a, b []byte) int { return bytes.Compare(keyOfEntry(a), keyOfEntry(b)) })
+		copy(block, slices.Concat(entries...))
+	}
+	return nil
+}
+
+// keyOfEntry returns the key of a map's entry that has been checked.
+func keyOfEntry(entry []byte) []byte {
+	size, n := binary.Varint(entry)
+	return entry[n:][:size]
 }
 
 // checkPayload refuses a payload that exceeds the bounds, or that is not exactly one value.

@@ -29,7 +29,8 @@ func (a *avroSchema) encode(text []byte, _ string) ([]byte, error) {
 		return nil, prefixFieldPath(e.Field, fieldErrorf("%v", e.Err))
 	}
 	if err == nil {
-		err = a.checkPayload(&avroSizeChecker{}, payload)
+		// The library writes a map as one block in a random order, and a key's bytes choose its partition.
+		err = a.checkPayload(&avroSizeChecker{sortMaps: true}, payload)
 	}
 	if err != nil {
 		return nil, err

@@ -264,6 +264,9 @@ func (s *Schema) Body(payload []byte) (_ protoreflect.MessageDescriptor, body []
 
 // Encode converts JSON to a payload. For Protobuf, message names the type, and ""
 // is the file's first message. An error about one field is a [*FieldError].
+//
+// The same text always gives the same payload. Avro and Protobuf maps are sorted by key, and
+// JSON keeps the order of its members.
 func (s *Schema) Encode(text []byte, message string) (_ []byte, err error) {
 	defer recoverAsError(&err)
 	if len(text) > MaxValueBytes {

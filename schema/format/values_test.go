@@ -113,6 +113,42 @@ func TestAvroValues(t *testing.T) {
 	roundTrip(t, parse(t, Avro, `"a.E"`, "a.E", `{"type":"enum","name":"a.E","symbols":["A"]}`), "", `"A"`, `"A"`, "00")
 }
 
+// A key's bytes choose its partition.
+func TestAValueAlwaysGetsTheSameBytes(t *testing.T) {
+	const (
+		ints     = `{"type":"map","values":"int"}`
+		sorted   = `{"":0,"a":1,"ab":2,"b":3}`
+		shuffled = `{"b":3,"ab":2,"":0,"a":1}`
+		wire     = "08" + "0000" + "026102" + "04616204" + "026206" + "00"
+	)
+	for _, c := range []struct{ kind, value, wire string }{
+		{ints, `$`, wire},
+		{`["null",` + ints + `]`, `$`, "02" + wire},
+		{`["int","string",` + ints + `]`, `{"map":$}`, "04" + wire},
+		{`{"type":"array","items":` + ints + `}`, `[$,{},$]`, "06" + wire + "00" + wire + "00"},
+		{`{"type":"map","values":` + ints + `}`, `{"x":$,"y":$}`, "04" + "0278" + wire + "0279" + wire + "00"},
+	} {
+		s, value := parse(t, Avro, avroField(c.kind)), `{"f":`+c.value+`}`
+		for range 20 {
+			roundTrip(t, s, "", strings.ReplaceAll(value, "$", shuffled), strings.ReplaceAll(value, "$", sorted), c.wire)
+		}
+	}
+	withDefault := parse(t, Avro, avroField(ints+`,"default":`+shuffled))
+	message := parse(t, Protobuf, `syntax = "proto3"; import "google/protobuf/any.proto"; import "google/protobuf/struct.proto";
+		message M { map<string, int32> m = 1; google.protobuf.Struct s = 2; google.protobuf.Any a = 3; }`)
+	const fields = `{"m":$,"s":$,"a":{"@type":"type.googleapis.com/M","m":$,"s":$}}`
+	want, err := message.Encode([]byte(strings.ReplaceAll(fields, "$", sorted)), "")
+	require.NoError(t, err)
+	object := parse(t, JSON, `{"type":"object"}`)
+	for range 20 {
+		roundTrip(t, withDefault, "", `{}`, `{"f":`+sorted+`}`, wire)
+		roundTrip(t, object, "", shuffled, shuffled, hex.EncodeToString([]byte(shuffled)))
+		got, err := message.Encode([]byte(strings.ReplaceAll(fields, "$", shuffled)), "")
+		require.NoError(t, err)
+		require.Equal(t, want, got)
+	}
+}
+
 func roundTrip(t *testing.T, s *Schema, message, in, out, wire string) {
 	t.Helper()
 	for _, text := range []string{in, out} {
