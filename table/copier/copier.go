@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"runtime/pprof"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -56,6 +58,8 @@ type Copier struct {
 	waits map[step]*retryState
 	// abandoned counts the steps that never returned.
 	abandoned int
+	// warnedOfRetention is when the log last said that --retention cannot drop some rows.
+	warnedOfRetention time.Time
 }
 
 func New(cfg Config, topic string) *Copier {
@@ -144,7 +148,8 @@ const stepTimeoutMinutes = 5
 // handled like a commit by a second writer (T3).
 func (c *Copier) attemptWithTimeout(s step, do func() error) error {
 	began, done := time.Now(), make(chan error, 1)
-	go func() { done <- do() }()
+	labels := pprof.Labels("topic", c.topic.Name, "step", string(s))
+	go pprof.Do(context.Background(), labels, func(context.Context) { done <- do() })
 	// Count single minutes, so that a suspension of the whole process uses up at most one minute of the timeout.
 	for range stepTimeoutMinutes << c.abandoned {
 		select {
@@ -157,11 +162,23 @@ func (c *Copier) attemptWithTimeout(s step, do func() error) error {
 			case err := <-done:
 				return err
 			case <-time.After(time.Second):
-				return errStepTimedOut
+				return c.abandon(s, began)
 			}
 		}
 	}
+	return c.abandon(s, began)
+}
+
+// abandon gives up an attempt, and logs where it hangs. It logs all goroutines of the process, one line for each distinct
+// stack, because the attempt may wait for any of them. The attempt's own have the labels topic and step.
+func (c *Copier) abandon(s step, began time.Time) error {
 	c.abandoned++
+	c.log.Warn("abandoned an attempt to "+string(s)+"; the goroutines follow", "waited", time.Since(began).Round(time.Second))
+	var profile strings.Builder
+	_ = pprof.Lookup("goroutine").WriteTo(&profile, 1) // a Builder takes every write
+	for stack := range strings.SplitSeq(strings.TrimSpace(profile.String()), "\n\n") {
+		c.log.Warn("goroutines", "stack", stack)
+	}
 	return errStepTimedOut
 }
 

@@ -7,5 +7,5 @@
 // drops its work and a new one begins (T3).
 //
 // Goroutines: those of the session's source.Reader, and one for the current attempt of a step. An
-// attempt that does not return is abandoned with its session.
+// attempt that does not return is abandoned with its session, and the log then shows all goroutines.
 package copier

@@ -321,5 +321,17 @@ func (s *session) maintain(ctx context.Context) error {
 			break
 		}
 	}
+	s.warnOfBlockedRetention(time.Now())
 	return nil
+}
+
+// warnOfBlockedRetention warns once an hour while another engine's partitioning keeps expired rows in the table.
+func (s *session) warnOfBlockedRetention(now time.Time) {
+	files := s.table.FilesBeyondRetention(now)
+	if files == 0 || now.Sub(s.warnedOfRetention) < time.Hour {
+		return
+	}
+	s.warnedOfRetention = now
+	s.log.Warn("--retention cannot drop old rows from files that another engine has partitioned in its own way; "+
+		"delete those rows with that engine, or rewrite the files partitioned only by the day of "+columns.Timestamp, "files", files)
 }

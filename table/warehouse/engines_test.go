@@ -2,6 +2,7 @@ package warehouse
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"testing"
 	"time"
@@ -60,6 +61,44 @@ func TestTheSummaryLeavesOutDeletedRows(t *testing.T) {
 	_, err = w.Maintain(t.Context())
 	w.must(err)
 	require.Zero(t, w.summary().Rows, "the delete file outlives its data file")
+}
+
+func TestFilesOfAnotherPartitioningAreBeyondRetention(t *testing.T) {
+	for _, c := range []struct {
+		name   string
+		bounds bool
+		// old and young are the counts with a retention that the file's day has and has not passed.
+		old, young int
+	}{{"with statistics", true, 1, 0}, {"without statistics", false, 1, 1}} {
+		t.Run(c.name, func(t *testing.T) {
+			w := newTable(t)
+			w.must(w.addRow())
+			other := w.reopen()
+			other.spec = iceberg.NewPartitionSpecID(w.spec.ID() + 1)
+			require.NoError(t, other.commit(t.Context(), []table.Update{table.NewAddPartitionSpecUpdate(&other.spec, false)}))
+			unpartitioned := other.spec
+			other.must(nil)
+			other.spec = unpartitioned
+			file, err := iceberg.NewDataFileBuilder(other.spec, iceberg.EntryContentData, w.Location()+"/data/other.parquet", iceberg.ParquetFile, nil, nil, nil, 1, 100)
+			require.NoError(t, err)
+			if c.bounds {
+				oldest := binary.LittleEndian.AppendUint64(nil, uint64(firstDay.Start().UnixMicro()))
+				file.LowerBoundValues(map[int][]byte{w.layout.BuiltinColumn(columns.Timestamp).ID: oldest})
+			}
+			w.must(other.add(file.Build()))
+
+			beyond := func(retention time.Duration) int {
+				w.warehouse.Retention = retention
+				w.maintain()
+				return w.FilesBeyondRetention(time.Now())
+			}
+			require.Zero(t, beyond(0))
+			require.Equal(t, c.young, beyond(time.Since(firstDay.Start())))
+			require.Equal(t, c.old, beyond(time.Hour))
+			w.must(nil)
+			require.EqualValues(t, 1, w.summary().Rows, "the writer's own day is dropped")
+		})
+	}
 }
 
 func TestANewHintRemovesHadoopsChecksumOfTheOld(t *testing.T) {

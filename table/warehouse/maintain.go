@@ -69,6 +69,19 @@ func (t *Table) Maintain(ctx context.Context) (nothingToDo bool, _ error) {
 	return true, nil
 }
 
+// FilesBeyondRetention counts the files whose expired rows Maintain cannot drop, because another engine has partitioned
+// them in its own way. It describes the table that the last call of Maintain saw.
+func (t *Table) FilesBeyondRetention(now time.Time) (files int) {
+	for _, entries := range t.manifests {
+		for _, e := range entries {
+			if !e.byDay && e.day.Expired(now, t.warehouse.Retention) {
+				files++
+			}
+		}
+	}
+	return files
+}
+
 // gcEnabled reports whether the writer may expire snapshots and delete files.
 func (t *Table) gcEnabled() bool {
 	return !t.warehouse.NoMaintenance && t.meta.Properties().GetBool(table.GCEnabledKey, true)

@@ -23,11 +23,14 @@ import (
 type fileEntry struct {
 	rules.File
 	rows, bad int64
-	schemaID  int32 // the lowest schema id among the file's rows, or 0
-	day       rules.Day
-	byDay     bool // false if another engine has partitioned the file in its own way
-	doubtful  bool // an earlier release may have written wrong column bounds for the file
+	schemaID  int32     // the lowest schema id among the file's rows, or 0
+	day       rules.Day // unless byDay is set, the day of the oldest row, or unknownDay
+	byDay     bool      // false if another engine has partitioned the file in its own way
+	doubtful  bool      // an earlier release may have written wrong column bounds for the file
 }
+
+// unknownDay is earlier than every day, because a file without statistics may have rows of any age.
+const unknownDay = rules.Day(math.MinInt32)
 
 // currentManifests returns the current snapshot's manifests that have a live file.
 func (t *Table) currentManifests(ctx context.Context) ([]iceberg.ManifestFile, error) {
@@ -80,10 +83,22 @@ func (t *Table) readManifest(ctx context.Context, m iceberg.ManifestFile) (entri
 			e.day, e.byDay = rules.Day(day), true
 		}
 		e.byDay = e.byDay && int(m.PartitionSpecID()) == t.spec.ID()
+		if !e.byDay {
+			e.day = t.oldestDay(f)
+		}
 		e.doubtful = e.byDay && t.columnsWithSuspectBounds(schema, f) != nil
 		entries = append(entries, e)
 	}
 	return entries, nil
+}
+
+// oldestDay returns the day of a file's oldest row, or unknownDay.
+func (t *Table) oldestDay(f iceberg.DataFile) rules.Day {
+	micros := f.LowerBoundValues()[t.layout.BuiltinColumn(columns.Timestamp).ID]
+	if len(micros) != 8 {
+		return unknownDay
+	}
+	return rules.DayOf(time.UnixMicro(int64(binary.LittleEndian.Uint64(micros))).UnixMilli())
 }
 
 // snapshotChange is the difference between a snapshot and its parent.
