@@ -65,7 +65,7 @@ const groupDeletionTimeout = 15 * time.Second
 // deleteGroup deletes a group, and ensures that recovering other topics from the object store later does not restore its
 // offsets.
 func (h *Handler) deleteGroup(ctx context.Context, id string) error {
-	if err := h.changeShareOffsets(ctx, id, func() error { return h.cfg.GroupAdmin.Delete(ctx, id) }); err != nil || !h.cfg.Cluster.Image().IsPartlyRecovered() {
+	if err := h.changeShareOffsets(ctx, id, func() error { return h.cfg.GroupAdmin.Delete(ctx, id) }); err != nil || !h.cfg.Cluster.Image().RecoveryUnfinished() {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, groupDeletionTimeout)

@@ -104,6 +104,29 @@ func changeACL(w *world) {
 	})
 }
 
+// revokeByFilter grants each cluster an ACL while it is whole. Between two recoveries it
+// revokes that ACL, with a filter that then matches nothing in the subject.
+func revokeByFilter(w *world) {
+	principal := "User:dave" + strings.Repeat("e", pick(w, 0, 5000))
+	acl := kadm.NewACLs().Topics("orders").ResourcePatternType(kadm.ACLPatternLiteral).Allow(principal).AllowHosts("*").Operations(kadm.OpWrite)
+	if !w.partial {
+		w.note("grant an ACL to a principal of %d bytes", len(principal))
+		w.both(func(c *cluster) {
+			get(c, func() (kadm.CreateACLsResults, error) { return c.CreateACLs(ctx, acl) })
+		})
+		return
+	}
+	filter := pick(w,
+		acl,
+		kadm.NewACLs().AnyResource().ResourcePatternType(kadm.ACLPatternAny).Allow(principal).AllowHosts().Operations(kadm.OpAny),
+		kadm.NewACLs().Topics("orders").ResourcePatternType(kadm.ACLPatternMatch).Allow().AllowHosts().Operations(kadm.OpWrite),
+	)
+	w.note("revoke the ACLs %.200v", *filter)
+	w.both(func(c *cluster) {
+		get(c, func() (kadm.DeleteACLsResults, error) { return c.DeleteACLs(ctx, filter) })
+	})
+}
+
 // acls returns the ACLs of the resources that a filter has.
 func (c *cluster) acls(filter *kadm.ACLBuilder) (all kadm.DescribedACLs) {
 	filter.Allow().AllowHosts().Deny().DenyHosts().Operations(kadm.OpAny)

@@ -47,6 +47,7 @@ func features() []feature {
 		{name: "undelete", configure: openRecoveryWindow, change: deleteOrUndelete},
 		{name: "users", configure: enableLogins, change: changeUser, portray: portrayUsers, concede: concedeUsers},
 		{name: "ACLs", configure: enableAuthorizer, change: changeACL, portray: portrayACLs, concede: checkNamedACLs},
+		{name: "ACLs revoked by a filter", configure: enableAuthorizer, change: revokeByFilter, portray: portrayACLs},
 		{name: "quotas", change: changeQuota, portray: portrayQuotas},
 		{name: "mirrors", change: changeSource, portray: checkMirror, concede: adoptMirrorTopics},
 	}

@@ -159,6 +159,12 @@ func (f Filter) Known() bool {
 		isKnownEnum(operationNames, f.Operation) && isKnownEnum(permissionNames, f.Permission)
 }
 
+// Exact reports whether the filter leaves no field open, and so selects only f.ACL.
+func (f Filter) Exact() bool {
+	return !f.AnyName && !f.AnyPrincipal && !f.AnyHost && f.Resource != AnyResource &&
+		(f.Pattern == Literal || f.Pattern == Prefixed) && f.Operation != AnyOperation && f.Permission != AnyPermission
+}
+
 // Matches reports whether the filter selects an ACL.
 func (f Filter) Matches(a ACL) bool {
 	named := f.AnyName || f.Name == a.Name || f.Pattern == Match && a.Covers(f.Name)

@@ -23,12 +23,16 @@ func (c *Controller) changeAccess(r request.ChangeAccess) (request.Result, error
 	for n, row := range r.Rows {
 		result.Changed[n] = tables.StoredRow(row) != row
 	}
-	var revoked []image.RecoveryExclusion
+	if r.Restore { // the recovery's plan does not know of the deletions since it was made
+		wanted = image.WithoutExcludedRows(wanted, slices.Values(c.img.RecoveryExclusions()))
+	}
+	exclusions, err := c.exclusionRecords(r)
+	if err != nil {
+		return nil, err
+	}
 	for _, f := range r.DeleteACLs {
 		found := tables.Find(f)
-		if result.Deleted = append(result.Deleted, found); len(found) > 0 {
-			revoked = append(revoked, image.ACLFilterExclusion(f))
-		}
+		result.Deleted = append(result.Deleted, found)
 		for _, a := range found {
 			wanted = append(wanted, a.Row().Deletion())
 		}
@@ -39,7 +43,7 @@ func (c *Controller) changeAccess(r request.ChangeAccess) (request.Result, error
 	// An ACL that a client creates or deletes no longer belongs to the mirror that copied it.
 	rows, takenOver := rowsThatChangeTables(tables, wanted), c.img.MirrorOfACLRecords(wanted, "")
 	if len(rows) == 0 {
-		return result, c.propose(takenOver)
+		return result, c.propose(slices.Concat(exclusions, takenOver))
 	}
 	after, err := tables.Apply(rows)
 	if err != nil {
@@ -55,7 +59,15 @@ func (c *Controller) changeAccess(r request.ChangeAccess) (request.Result, error
 	if r.Restore {
 		c.log.Warn(access.RestoreWarning, "entries", len(rows))
 	}
-	return result, c.propose(slices.Concat(c.img.ExcludeFromRecovery(revoked...), c.scramDecoySeedRecords(after), records, takenOver))
+	return result, c.propose(slices.Concat(exclusions, c.scramDecoySeedRecords(after), records, takenOver))
+}
+
+// exclusionRecords returns the records that keep an unfinished recovery from undoing a request's deletions.
+// They include the deletions that find nothing here, because the lost cluster may have had such entries.
+func (c *Controller) exclusionRecords(r request.ChangeAccess) ([]command.Record, error) {
+	ofFilters, err := c.img.ExcludeACLsFromRecovery(r.DeleteACLs)
+	ofRows := c.img.RecoveryExclusionRecordsFor([]command.Record{command.AccessChanged{Rows: r.Rows}})
+	return slices.Concat(ofFilters, ofRows), err
 }
 
 // rowsThatChangeTables returns the last row for each key, omitting rows that change nothing. Rows that revoke

@@ -2,6 +2,7 @@ package controller
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -91,4 +92,80 @@ func TestTheDecoySeedIsStoredOnceAndRaisesNoLevel(t *testing.T) {
 	upgraded.newController()
 	require.NotContains(t, []string{"", seed}, upgraded.img.SCRAMDecoySeed())
 	require.Equal(t, image.AccessLevel, upgraded.img.Level())
+}
+
+// aclsOf selects all ACLs of a principal.
+func aclsOf(principal string) access.Filter {
+	return access.Filter{AnyName: true, AnyHost: true, ACL: access.ACL{
+		Resource: access.AnyResource, Pattern: access.AnyPattern, Principal: principal, Operation: access.AnyOperation, Permission: access.AnyPermission,
+	}}
+}
+
+func TestAnUnfinishedRecoveryRestoresNothingThatWasDeleted(t *testing.T) {
+	kept, plain := readACL("kept", access.Allow), readACL("t", access.Allow)
+	kept.Principal = "User:kept"
+	longest, binary := plain, plain
+	longest.Name = strings.Repeat("n", 32767)
+	longest.Principal = strings.Repeat("p", 32767)
+	longest.Host = strings.Repeat("h", 32767)
+	binary.Name = strings.Repeat("\xff", 32767)
+	anyOperation := access.Filter{ACL: longest}
+	anyOperation.Operation = access.AnyOperation
+	user := access.Credential{User: "a", Mechanism: access.SCRAMSHA256}.Row()
+	revoke := func(f access.Filter) request.ChangeAccess {
+		return request.ChangeAccess{DeleteACLs: []access.Filter{f}}
+	}
+
+	partial, whole := request.MarkRecovery{RestWaits: true}, request.MarkRecovery{Running: true}
+	for name, c := range map[string]struct {
+		saved    access.Row
+		deletion request.ChangeAccess
+	}{
+		"one ACL":          {plain.Row(), revoke(access.Filter{ACL: plain})},
+		"a principal":      {plain.Row(), revoke(aclsOf(plain.Principal))},
+		"a long filter":    {longest.Row(), revoke(anyOperation)},
+		"a name of binary": {binary.Row(), revoke(access.Filter{ACL: binary})},
+		"a user":           {user, request.ChangeAccess{Rows: []access.Row{user.Deletion()}}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			for _, order := range [][2]request.MarkRecovery{{partial, partial}, {partial, whole}, {whole, partial}, {whole, whole}} {
+				f := newFleet(t, 1)
+				f.must(order[0])
+				f.must(c.deletion)
+				f.newController()
+				f.must(order[1])
+				f.must(request.ChangeAccess{Rows: []access.Row{c.saved, kept.Row()}, Restore: true})
+				require.True(t, slices.Equal([]access.Row{kept.Row()}, slices.Collect(f.img.Access().Rows())), "%+v", order)
+
+				f.must(request.ChangeAccess{Rows: []access.Row{c.saved}})
+				require.True(t, f.img.Access().StoredRow(c.saved) == c.saved, "a client may create it again")
+				f.must(request.MarkRecovery{})
+				f.must(c.deletion)
+				require.Empty(t, f.img.RecoveryExclusions())
+			}
+		})
+	}
+}
+
+func TestAFilterThatARecoveryWouldForgetIsRefused(t *testing.T) {
+	for _, principal := range []string{"User:\xff", strings.Repeat("\x01", 32767)} {
+		f := newFleet(t, 1)
+		revoke := request.ChangeAccess{DeleteACLs: []access.Filter{aclsOf(principal)}}
+		f.must(revoke)
+		f.must(request.MarkRecovery{RestWaits: true})
+		require.ErrorIs(t, f.ask(revoke), request.ErrInvalidRequest)
+	}
+}
+
+func TestAnUnfinishedRecoveryNotesTheDeletionOfAConfigThatIsNotSet(t *testing.T) {
+	f := newFleet(t, 1)
+	f.must(request.MarkRecovery{RestWaits: true})
+	deletion := func(key string) []request.ConfigOp { return []request.ConfigOp{{Key: key, Op: request.ConfigDelete}} }
+	f.must(request.AlterConfigs{Resources: []request.AlterConfig{
+		{Kind: request.BrokerResource, Ops: deletion("log.retention.ms")},
+		{Kind: request.BrokerResource, Name: "1", Ops: deletion("log.retention.bytes")},
+		{Kind: request.GroupResource, Name: "g", Ops: deletion("consumer.session.timeout.ms")},
+	}})
+	want := []image.RecoveryExclusion{image.ConfigExclusion("", "log.retention.ms"), image.ConfigExclusion("g", "consumer.session.timeout.ms")}
+	require.ElementsMatch(t, want, f.img.RecoveryExclusions())
 }

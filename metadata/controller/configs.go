@@ -40,6 +40,9 @@ func (c *Controller) alterConfigs(r request.AlterConfigs) (request.Result, error
 		}
 		rs, err := c.alterConfig(a)
 		result.Errs[n] = err
+		if err == nil {
+			records = append(records, c.img.ExcludeFromRecovery(exclusionsOfDeletedKeys(a)...)...)
+		}
 		records = append(records, rs...)
 	}
 	if r.ValidateOnly {
@@ -68,6 +71,21 @@ func (c *Controller) alterConfigs(r request.AlterConfigs) (request.Result, error
 	}
 	c.reconcilePartitions()
 	return result, nil
+}
+
+// exclusionsOfDeletedKeys returns the exclusions of the group or cluster-wide configs that a request deletes.
+// They include the keys that are not set here, because the lost cluster may have set them.
+func exclusionsOfDeletedKeys(a request.AlterConfig) (exclusions []image.RecoveryExclusion) {
+	clusterWide := a.Kind == request.BrokerResource && a.Name == ""
+	if !clusterWide && a.Kind != request.GroupResource {
+		return nil
+	}
+	for _, op := range a.Ops {
+		if op.Op == request.ConfigDelete {
+			exclusions = append(exclusions, image.ConfigExclusion(a.Name, op.Key))
+		}
+	}
+	return exclusions
 }
 
 func changesKey(cc command.ConfigsChanged, key string) bool {

@@ -17,9 +17,13 @@ func (c *Controller) raiseLevelForRecovery() error {
 }
 
 func (c *Controller) markRecovery(r request.MarkRecovery) error {
-	records := c.img.PartlyRecoveredRecords(r.RestWaits)
+	var records []command.Record
 	if c.img.Recovering() != r.Running {
 		records = append(records, command.RecoveryMarked{Running: r.Running})
+	}
+	// A running recovery needs the exclusions, so they are deleted only after its end is recorded.
+	if r.RestWaits || !r.Running {
+		records = append(records, c.img.PartlyRecoveredRecords(r.RestWaits)...)
 	}
 	if len(records) == 0 {
 		return nil

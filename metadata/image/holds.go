@@ -18,7 +18,7 @@ func (i *Image) Recovering() bool { return i.meta.Recovering }
 
 // RecoveryPending reports whether a recovery from the object store is running, is partial, or awaits `strandline tier resume`.
 func (i *Image) RecoveryPending() bool {
-	return i.Recovering() || i.IsPartlyRecovered() || len(i.TopicsWithHold(cluster.HoldOffline))+len(i.TopicsWithHold(cluster.HoldDeletion)) > 0
+	return i.RecoveryUnfinished() || len(i.TopicsWithHold(cluster.HoldOffline))+len(i.TopicsWithHold(cluster.HoldDeletion)) > 0
 }
 
 // TopicsWithHold returns the names of the recovered topics that are under the given restriction, such as HoldOffline.

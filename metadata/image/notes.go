@@ -20,8 +20,8 @@ import (
 // Data that only a recovery needs is stored as the configs of pseudo-brokers with negative ids. All
 // releases preserve such configs and never report them, so this data needs no new metadata level.
 const (
-	// partialRecoveryPseudoBrokerID is the fake broker id whose configs track a partial recovery of a lost cluster. They consist
-	// of the flag partlyRecoveredConfigKey and one key per Exclusion.
+	// partialRecoveryPseudoBrokerID is the fake broker id whose configs track the unfinished recovery of a lost cluster. They consist
+	// of the flag partlyRecoveredConfigKey and one key per RecoveryExclusion.
 	partialRecoveryPseudoBrokerID cluster.BrokerID = -10
 	// deletedTopicsPseudoBroker is the fake broker id whose configs map topic ids to JSON-encoded DeletedTopic values.
 	deletedTopicsPseudoBroker cluster.BrokerID = -11
@@ -32,13 +32,15 @@ const (
 	schemaIDKey              = "id"
 	// maxRememberedDeletedTopics limits how many deleted topics' settings are kept, since each deletion rewrites them all.
 	maxRememberedDeletedTopics = 5000
-	maxPseudoBrokerConfigBytes = 4 << 10
+	maxDeletedTopicBytes       = 4 << 10
+	// maxExclusionBytes fits a filter with the longest name, principal and host that an ACL can have.
+	maxExclusionBytes = 100_000
 	// configRecordSplitBytes is the size at which a record is split. It leaves room for one more config change.
 	configRecordSplitBytes = command.RecordsMaxBytes / 2
 )
 
 // RecoveryExclusion identifies a topic, group, user or setting that the recovery of a lost cluster must
-// leave out. All but ACLFilterExclusion are hashes, because names may be long.
+// leave out. It is a hash, because names may be long. Only an ACL filter with open fields is kept as text.
 type RecoveryExclusion string
 
 func hashExclusion(parts ...string) RecoveryExclusion {
@@ -69,14 +71,32 @@ const aclFilterExclusionPrefix = "acls "
 
 // ACLFilterExclusion excludes all ACLs that a filter selects from a recovery.
 func ACLFilterExclusion(f access.Filter) RecoveryExclusion {
+	if f.Exact() {
+		return AccessRowExclusion(f.Row())
+	}
 	text, _ := json.Marshal(f) // the type always encodes
 	return RecoveryExclusion(aclFilterExclusionPrefix + string(text))
 }
 
-// Filter returns the filter of a ACLFilterExclusion.
-func (m RecoveryExclusion) Filter() (f access.Filter, ok bool) {
+// filter returns the filter of an exclusion that is kept as text.
+func (m RecoveryExclusion) filter() (f access.Filter, ok bool) {
 	text, ok := strings.CutPrefix(string(m), aclFilterExclusionPrefix)
 	return f, ok && json.Unmarshal([]byte(text), &f) == nil
+}
+
+// WithoutExcludedRows returns the saved ACLs, credentials and quotas that none of the exclusions covers.
+func WithoutExcludedRows(saved []access.Row, exclusions iter.Seq[RecoveryExclusion]) []access.Row {
+	tables, _ := access.Tables{}.Apply(saved) // rows that cannot be read are refused when they are stored
+	excluded := map[RecoveryExclusion]bool{}
+	for m := range exclusions {
+		excluded[m] = true
+		if f, ok := m.filter(); ok {
+			for _, a := range tables.Find(f) {
+				excluded[AccessRowExclusion(a.Row())] = true
+			}
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(saved), func(r access.Row) bool { return excluded[AccessRowExclusion(r)] })
 }
 
 // ConfigExclusion excludes a group's config key from a recovery, or a cluster-wide one if group is "".
@@ -89,7 +109,11 @@ func (i *Image) IsPartlyRecovered() bool {
 	return waits
 }
 
-// RecoveryExclusions returns the sorted list of items to skip when a partial recovery is continued: the topics already recovered,
+// RecoveryUnfinished reports whether a further recovery may still bring back the state of a lost cluster. The last one
+// was of chosen topics, is running, or was interrupted.
+func (i *Image) RecoveryUnfinished() bool { return i.Recovering() || i.IsPartlyRecovered() }
+
+// RecoveryExclusions returns the sorted list of items to skip when an unfinished recovery is continued: the topics already recovered,
 // and the groups and settings that were deleted in this cluster since then.
 func (i *Image) RecoveryExclusions() (exclusions []RecoveryExclusion) {
 	for _, key := range slices.Sorted(maps.Keys(i.configs[partialRecoveryPseudoBrokerID])) {
@@ -101,15 +125,16 @@ func (i *Image) RecoveryExclusions() (exclusions []RecoveryExclusion) {
 }
 
 // PartlyRecoveredRecords returns the records that set or clear the flag reported by IsPartlyRecovered.
+// Clearing it also deletes the exclusions.
 func (i *Image) PartlyRecoveredRecords(partlyRecovered bool) []command.Record {
-	switch {
-	case partlyRecovered == i.IsPartlyRecovered():
-		return nil
-	case partlyRecovered:
-		return pseudoBrokerConfigRecords(partialRecoveryPseudoBrokerID, []command.ConfigChange{{Key: partlyRecoveredConfigKey}})
+	var changes []command.ConfigChange
+	if partlyRecovered != i.IsPartlyRecovered() {
+		changes = append(changes, command.ConfigChange{Key: partlyRecoveredConfigKey, Delete: !partlyRecovered})
+	}
+	if partlyRecovered {
+		return pseudoBrokerConfigRecords(partialRecoveryPseudoBrokerID, changes)
 	}
 	// Deleting the exclusions may take several commands, so the flag is cleared first.
-	changes := []command.ConfigChange{{Key: partlyRecoveredConfigKey, Delete: true}}
 	for _, m := range i.RecoveryExclusions() {
 		changes = append(changes, command.ConfigChange{Key: string(m), Delete: true})
 	}
@@ -117,9 +142,9 @@ func (i *Image) PartlyRecoveredRecords(partlyRecovered bool) []command.Record {
 }
 
 // RecoveryExclusionRecordsFor returns records that stop a later recovery from undoing the given records, for example by restoring a
-// deleted ACL. Propose them before the given records. It returns nil unless the cluster is partly recovered.
+// deleted ACL. Propose them before the given records. It returns nil unless a recovery is unfinished.
 func (i *Image) RecoveryExclusionRecordsFor(records []command.Record) []command.Record {
-	if !i.IsPartlyRecovered() {
+	if !i.RecoveryUnfinished() {
 		return nil
 	}
 	var marks []RecoveryExclusion
@@ -129,11 +154,33 @@ func (i *Image) RecoveryExclusionRecordsFor(records []command.Record) []command.
 	return i.ExcludeFromRecovery(marks...)
 }
 
-// ExcludeFromRecovery returns the records that store the exclusions. It returns nil unless the cluster is partly recovered.
+// ExcludeACLsFromRecovery returns the records that keep a recovery from restoring the ACLs that the filters select.
+// It refuses a filter that cannot be stored, and returns nil unless a recovery is unfinished.
+func (i *Image) ExcludeACLsFromRecovery(filters []access.Filter) ([]command.Record, error) {
+	if !i.RecoveryUnfinished() {
+		return nil, nil
+	}
+	var exclusions []RecoveryExclusion
+	for _, f := range filters {
+		m := ACLFilterExclusion(f)
+		stored, isText := m.filter()
+		if isText && (stored != f || len(m) > maxExclusionBytes) {
+			return nil, request.Refuse(request.ErrInvalidRequest, "A filter is too long or not UTF-8, so the unfinished recovery "+
+				"would bring its ACLs back. Name each ACL in full, or run `strandline tier recover --execute` first.")
+		}
+		exclusions = append(exclusions, m)
+	}
+	return i.ExcludeFromRecovery(exclusions...), nil
+}
+
+// ExcludeFromRecovery returns the records that store the exclusions. It returns nil unless a recovery is unfinished.
 func (i *Image) ExcludeFromRecovery(exclusions ...RecoveryExclusion) []command.Record {
+	if !i.RecoveryUnfinished() {
+		return nil
+	}
 	var changes []command.ConfigChange
 	for _, m := range exclusions {
-		if _, noted := i.configs[partialRecoveryPseudoBrokerID][string(m)]; !noted && i.IsPartlyRecovered() && len(m) <= maxPseudoBrokerConfigBytes {
+		if _, noted := i.configs[partialRecoveryPseudoBrokerID][string(m)]; !noted {
 			changes = append(changes, command.ConfigChange{Key: string(m)})
 		}
 	}
@@ -218,7 +265,7 @@ func (i *Image) DeletedTopicRecords(topics []*Topic, nowMs, windowMs int64) []co
 			epoch = max(epoch, p.LeaderEpoch)
 		}
 		text, _ := json.Marshal(DeletedTopic{nowMs, t.Replication(), t.TieredByDefault, t.Configs, epoch}) // the type always encodes
-		if windowMs > 0 && t.Tiered && len(notes) < maxRememberedDeletedTopics && len(text) <= maxPseudoBrokerConfigBytes {
+		if windowMs > 0 && t.Tiered && len(notes) < maxRememberedDeletedTopics && len(text) <= maxDeletedTopicBytes {
 			notes[cluster.UUID(t.ID).String()] = string(text)
 		}
 	}

@@ -13,7 +13,8 @@ type ChangeAccess struct {
 	// Seed marks Rows as the initial users. They are ignored if the cluster has had initial
 	// users, or has any credential.
 	Seed bool
-	// Restore marks Rows as coming from an export, which may be out of date.
+	// Restore marks Rows as coming from an export, which may be out of date. Those that were deleted during the
+	// unfinished recovery are left out.
 	Restore bool
 }
 

@@ -223,7 +223,7 @@ func (r *Registry) findLeader(ctx context.Context) (at leadership, exists bool, 
 	switch {
 	case !exists && notOwn != nil:
 		return at, false, unavailableError(notOwn)
-	case !exists && (img.Recovering() || img.IsPartlyRecovered()):
+	case !exists && img.RecoveryUnfinished():
 		return at, false, unavailableError("the store may have schemas of the lost cluster; finish `strandline tier recover --execute`, or give the rest up with --leave-rest")
 	case !exists:
 		return at, false, nil

@@ -42,7 +42,9 @@
 //     once its store is known not to be ahead. The check lasts, across restarts, until that
 //     holds for every partition. A broker that finds one ahead has the others check.
 //   - V11 A recovery of chosen topics leaves the unrecovered state for a later run, also past another loss.
-//     That run brings back nothing that was set, recovered or deleted in between.
+//     That run brings back nothing that was set, recovered or deleted in between, and neither does
+//     the run after an interruption. The deletion of an ACL, user, quota or config counts even if
+//     it found nothing.
 //   - V12 A recovered topic has the configs that it had, own or inherited, or the plan names the
 //     difference. A new topic config is carried unless inherited.go lists it.
 //   - V13 A recovery gives an object to the sweeper only if a later rewrite covers it, that

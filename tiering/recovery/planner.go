@@ -68,7 +68,7 @@ func newPlan(v *storeScan, r Request, b config.Broker, store string) *planner {
 	if v.owner.ClusterID != v.img.ClusterID() {
 		p.plan.TakesOverFrom, p.generation = v.owner.ClusterID, p.generation+1
 	}
-	p.inherits = p.plan.TakesOverFrom != "" || v.img.Recovering() || v.img.IsPartlyRecovered()
+	p.inherits = p.plan.TakesOverFrom != "" || v.img.RecoveryUnfinished()
 	p.recoversAll = p.inherits && len(r.Names) == 0 && !r.AbandonUnrecovered
 	p.plan.Whole = p.recoversAll
 	p.findEarlierBackups()

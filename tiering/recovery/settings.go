@@ -41,7 +41,7 @@ func (p *planner) unrecoveredSettings() (s savedSettings) {
 			found[m] = true
 			return !taken[m] && !l.settled[m]
 		}
-		for _, row := range withoutDeletedACLs(p.savedAccessRows(l), l.settled) {
+		for _, row := range image.WithoutExcludedRows(p.savedAccessRows(l), maps.Keys(l.settled)) {
 			if lacks(image.AccessRowExclusion(row)) {
 				s.rows = append(s.rows, row)
 			}
@@ -59,20 +59,6 @@ func (p *planner) unrecoveredSettings() (s savedSettings) {
 	slices.Sort(s.unsaved)
 	s.tables, _ = access.Tables{}.Apply(s.rows) // cannot fail: savedAccessRows has validated each row
 	return s
-}
-
-// withoutDeletedACLs drops the ACLs that a later cluster's deletions would have matched.
-func withoutDeletedACLs(rows []access.Row, excluded exclusionSet) []access.Row {
-	tables, _ := access.Tables{}.Apply(rows) // cannot fail: savedAccessRows has validated each row
-	revoked := map[access.Row]bool{}
-	for m := range excluded {
-		if f, ok := m.Filter(); ok {
-			for _, a := range tables.Find(f) {
-				revoked[a.Row()] = true
-			}
-		}
-	}
-	return slices.DeleteFunc(rows, func(r access.Row) bool { return revoked[r] })
 }
 
 func (s *savedSettings) addConfigs(group string, saved, current map[string]string, excluded exclusionSet) {
