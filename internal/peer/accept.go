@@ -20,7 +20,7 @@ type incomingConn struct {
 // acceptNode authenticates a caller and answers its greeting. It returns the function that
 // serves the stream, or nil after closing the connection.
 func (m *Mesh) acceptNode(ctx context.Context, c incomingConn, scope ListenerRoles, g *Guard) (serve func()) {
-	ctx, cancel := context.WithTimeout(ctx, greetingTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ConnectTimeout)
 	defer cancel()
 	accepted := c.conn
 	stop := context.AfterFunc(ctx, func() { _ = accepted.Close() })

@@ -32,7 +32,7 @@ type method struct {
 	serve func(ctx context.Context, from Identity, body []byte) ([]byte, error)
 }
 
-// Handle serves the calls of a method. ctx ends when the caller gives up or the
+// Handle serves the calls of a method. ctx ends when the caller closes the connection or the
 // mesh closes. Requests and replies travel as JSON.
 func Handle[Req, Reply any](m *Mesh, methodName string, scope ListenerRoles, serve func(ctx context.Context, from Identity, req Req) (Reply, error)) {
 	m.mu.Lock()
@@ -51,13 +51,24 @@ func Handle[Req, Reply any](m *Mesh, methodName string, scope ListenerRoles, ser
 }
 
 // Call calls a method on another node, at most once. Each method has its own
-// connections, so slow calls of one never delay another.
-func Call[Reply any](ctx context.Context, m *Mesh, to Endpoint, methodName string, req any) (reply Reply, err error) {
+// connections, so slow calls of one never delay another. A dial outlives ctx, and then serves a later call.
+// If ctx ends after the call was sent, its connection is closed, which ends the handler.
+func Call[Reply any](ctx context.Context, m *Mesh, to Endpoint, methodName string, req any) (Reply, error) {
+	return call[Reply](ctx, m, to, methodName, req, (*connPool).closeConn)
+}
+
+// Query is Call for a question with a short timeout, whose handler may finish after ctx has ended. The
+// connection stays open for a late reply, so a slow answer does not cost the next query a dial.
+func Query[Reply any](ctx context.Context, m *Mesh, to Endpoint, methodName string, req any) (Reply, error) {
+	return call[Reply](ctx, m, to, methodName, req, (*connPool).keepConn)
+}
+
+func call[Reply any](ctx context.Context, m *Mesh, to Endpoint, methodName string, req any, abandon func(*connPool, *callConn)) (reply Reply, err error) {
 	body, err := json.Marshal(req)
 	if err != nil {
 		return reply, err
 	}
-	answer, err := m.pool(poolKey{to, methodName}).exchange(ctx, callFrame{Method: methodName, Body: body})
+	answer, err := m.pool(poolKey{to, methodName}).exchange(ctx, callFrame{Method: methodName, Body: body}, abandon)
 	if err != nil {
 		return reply, err
 	}

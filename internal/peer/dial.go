@@ -16,7 +16,7 @@ import (
 // Open opens a stream, which the caller then owns. ctx bounds only the opening.
 // Every error is a *DialError.
 func (m *Mesh) Open(ctx context.Context, to Endpoint, streamKind string) (net.Conn, Identity, error) {
-	ctx, cancel := context.WithTimeout(ctx, greetingTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ConnectTimeout)
 	defer cancel()
 	defer context.AfterFunc(m.ctx, cancel)()
 	c, found, err := m.open(ctx, to, streamKind)

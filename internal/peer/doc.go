@@ -24,7 +24,8 @@
 // # Goroutines
 //
 // One per split listener and outgoing call connection, two per incoming one.
-// One per controller that is offered connections. Close ends them all.
+// Two per dial of a call connection, and one per late reply. One per controller that is offered
+// connections. Close ends them all.
 //
 // # Errors
 //

@@ -13,8 +13,8 @@ import (
 	"strandline/internal/cluster"
 )
 
-// greetingTimeout bounds the connect, TLS, the login and the exchange of greetings.
-const greetingTimeout = 5 * time.Second
+// ConnectTimeout bounds the connect, TLS, the login and the exchange of greetings.
+const ConnectTimeout = 5 * time.Second
 
 // Causes of a DialError, besides those of the network.
 var (

@@ -14,6 +14,12 @@ const (
 	idleConnsMax = 8
 	// idleConnTimeout is how long it keeps them. Many methods are called on every node, but only at a start.
 	idleConnTimeout = 45 * time.Second
+	// KeepOpenInterval is how often a method must be called to keep its connection open.
+	KeepOpenInterval = idleConnTimeout / 3
+	// lateDialsMax bounds the dials of a pool that continue after their callers have left.
+	lateDialsMax = 4
+	// lateReplyTimeout is how long the connection of a Query waits for its reply after the caller has left.
+	lateReplyTimeout = 5 * time.Second
 )
 
 type poolKey struct {
@@ -23,10 +29,11 @@ type poolKey struct {
 
 // connPool holds the connections of one method to one node, each with at most one call.
 type connPool struct {
-	mesh  *Mesh
-	to    Endpoint
-	slots chan struct{}
-	idle  chan *callConn
+	mesh      *Mesh
+	to        Endpoint
+	slots     chan struct{}
+	idle      chan *callConn
+	lateDials chan struct{}
 }
 
 func (m *Mesh) pool(key poolKey) *connPool {
@@ -34,13 +41,17 @@ func (m *Mesh) pool(key poolKey) *connPool {
 	defer m.mu.Unlock()
 	p := m.pools[key]
 	if p == nil {
-		p = &connPool{mesh: m, to: key.to, slots: make(chan struct{}, concurrentCallsMax), idle: make(chan *callConn, idleConnsMax)}
+		p = &connPool{
+			mesh: m, to: key.to,
+			slots: make(chan struct{}, concurrentCallsMax), idle: make(chan *callConn, idleConnsMax), lateDials: make(chan struct{}, lateDialsMax),
+		}
 		m.pools[key] = p
 	}
 	return p
 }
 
-func (p *connPool) exchange(ctx context.Context, msg callFrame) (callFrame, error) {
+// exchange sends one call and waits for its reply. If none comes, it passes the connection to abandon.
+func (p *connPool) exchange(ctx context.Context, msg callFrame, abandon func(*connPool, *callConn)) (callFrame, error) {
 	select {
 	case p.slots <- struct{}{}:
 		defer func() { <-p.slots }()
@@ -52,33 +63,120 @@ func (p *connPool) exchange(ctx context.Context, msg callFrame) (callFrame, erro
 		return callFrame{}, err
 	}
 	stop := context.AfterFunc(ctx, func() { l.end(ctx.Err()) })
-	defer stop()
 	if err := writeFrame(l.conn, msg); err != nil {
 		l.end(err)
 	}
+	stop()
 	select {
 	case answer := <-l.frames:
-		if stop() {
-			p.releaseConn(l)
-		}
+		p.releaseConn(l)
 		return answer, nil
 	case <-l.ctx.Done():
-		// A network failure silently breaks the idle connections too.
-		for idle := p.nextIdle(); idle != nil; idle = p.nextIdle() {
-			idle.end(net.ErrClosed)
+		err = context.Cause(l.ctx)
+	case <-ctx.Done():
+		err = ctx.Err()
+	}
+	// A network failure silently breaks the idle connections too.
+	for idle := p.nextIdle(); idle != nil; idle = p.nextIdle() {
+		idle.end(net.ErrClosed)
+	}
+	abandon(p, l)
+	return callFrame{}, fmt.Errorf("calling %s: %w", p.to.Address, err)
+}
+
+// closeConn closes the connection of an unanswered call, which ends its handler.
+func (*connPool) closeConn(l *callConn) { l.end(net.ErrClosed) }
+
+// keepConn returns the connection of an unanswered call to the pool, if the reply comes within lateReplyTimeout.
+func (p *connPool) keepConn(l *callConn) {
+	p.mesh.spawn(func() {
+		select {
+		case <-l.frames:
+			p.releaseConn(l)
+		case <-time.After(lateReplyTimeout):
+			l.end(net.ErrClosed)
+		case <-l.ctx.Done():
 		}
-		return callFrame{}, fmt.Errorf("calling %s: %w", p.to.Address, context.Cause(l.ctx))
+	})
+}
+
+// acquireConn returns an idle connection. If there is none, it dials, and takes the first connection that becomes free.
+func (p *connPool) acquireConn(ctx context.Context) (*callConn, error) {
+	if ctx.Err() != nil {
+		return nil, &DialError{To: p.to, Err: ctx.Err()}
+	}
+	for l := p.nextIdle(); l != nil; l = p.nextIdle() {
+		if p.reuse(l) {
+			return l, nil
+		}
+	}
+	dialled, left := make(chan dialResult), make(chan struct{})
+	defer close(left)
+	if !p.mesh.spawn(func() { p.dialFor(dialled, left) }) {
+		return nil, &DialError{To: p.to, Err: context.Canceled}
+	}
+	for {
+		select {
+		case d := <-dialled:
+			return d.conn, d.err
+		case l := <-p.idle:
+			if p.reuse(l) {
+				return l, nil
+			}
+		case <-ctx.Done():
+			return nil, &DialError{To: p.to, Err: ctx.Err()}
+		}
 	}
 }
 
-func (p *connPool) acquireConn(ctx context.Context) (*callConn, error) {
-	self := p.mesh.Self()
-	for l := p.nextIdle(); l != nil; l = p.nextIdle() {
-		if l.expiry.Stop() && l.ctx.Err() == nil && l.self == self {
-			return l, nil
-		}
-		l.end(net.ErrClosed)
+// reuse reports whether a connection that has left the idle ones can carry a call. If not, it closes the connection.
+func (p *connPool) reuse(l *callConn) bool {
+	if l.expiry.Stop() && l.ctx.Err() == nil && l.self == p.mesh.Self() {
+		return true
 	}
+	l.end(net.ErrClosed)
+	return false
+}
+
+type dialResult struct {
+	conn *callConn
+	err  error
+}
+
+// dialFor makes a connection for a caller. If the caller leaves first, the dial continues for the pool. Otherwise a
+// method whose timeout is shorter than a dial would never get a connection.
+func (p *connPool) dialFor(caller chan<- dialResult, left <-chan struct{}) {
+	ctx, cancel := context.WithCancel(p.mesh.ctx)
+	defer cancel()
+	p.mesh.spawn(func() { p.limitLateDial(ctx, cancel, left) })
+	l, err := p.dial(ctx)
+	select {
+	case caller <- dialResult{l, err}:
+	case <-left:
+		if err == nil {
+			p.releaseConn(l)
+		}
+	}
+}
+
+// limitLateDial cancels a dial whose caller leaves while lateDialsMax others continue without one. ctx ends with the dial.
+func (p *connPool) limitLateDial(ctx context.Context, cancel context.CancelFunc, left <-chan struct{}) {
+	select {
+	case <-ctx.Done():
+		return
+	case <-left:
+	}
+	select {
+	case p.lateDials <- struct{}{}:
+		<-ctx.Done()
+		<-p.lateDials
+	default:
+		cancel()
+	}
+}
+
+func (p *connPool) dial(ctx context.Context) (*callConn, error) {
+	self := p.mesh.Self()
 	c, _, err := p.mesh.Open(ctx, p.to, callStream)
 	if err != nil {
 		return nil, err

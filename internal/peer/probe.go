@@ -19,7 +19,11 @@ func (m *Mesh) AnswerPings() {
 
 // Ping reports whether a broker answers. An error reply counts too, because older releases reply that the method is unknown.
 func (m *Mesh) Ping(ctx context.Context, to cluster.BrokerID) bool {
-	_, err := CallBroker[struct{}](ctx, m, to, pingMethod, struct{}{})
+	endpoint, err := m.Broker(to)
+	if err != nil {
+		return false
+	}
+	_, err = Query[struct{}](ctx, m, endpoint, pingMethod, struct{}{})
 	return err == nil || errors.As(err, new(*RemoteError))
 }
 
@@ -27,8 +31,9 @@ func (m *Mesh) Ping(ctx context.Context, to cluster.BrokerID) bool {
 // onStillWaiting about once a minute meanwhile.
 func DiscoverOwnHost(ctx context.Context, network Network, addresses []string, onStillWaiting func()) (string, error) {
 	for attempt := 0; ; attempt++ {
+		timeout := min(time.Duration(attempt+1)*time.Second, ConnectTimeout) // short at first, to get past a silent address
 		for _, address := range addresses {
-			bounded, cancel := context.WithTimeout(ctx, time.Second)
+			bounded, cancel := context.WithTimeout(ctx, timeout)
 			c, err := network.Dial(bounded, address)
 			cancel()
 			if err == nil {

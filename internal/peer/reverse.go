@@ -52,7 +52,7 @@ func (m *Mesh) offerReverseConn(to Endpoint) bool {
 		return false
 	}
 	stop := context.AfterFunc(m.ctx, func() { _ = raw.Close() })
-	c, first, err := peekFirstByteWithin(raw, reverseConnIdleTimeout+greetingTimeout)
+	c, first, err := peekFirstByteWithin(raw, reverseConnIdleTimeout+ConnectTimeout)
 	stop()
 	if err != nil || first != nodeMagicByte || !m.spawn(func() {
 		if serve := m.acceptNode(m.ctx, incomingConn{conn: c}, Controller, &Guard{}); serve != nil {

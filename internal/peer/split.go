@@ -102,7 +102,7 @@ func (s *splitListener) run() {
 // returns the function that serves its stream.
 func (s *splitListener) routeConn(ctx context.Context, raw net.Conn) (serve func()) {
 	stop := context.AfterFunc(ctx, func() { _ = raw.Close() })
-	limit := greetingTimeout
+	limit := ConnectTimeout
 	if s.guard.TLS != nil || s.guard.NodesOnly {
 		limit = firstByteTimeoutUnderLoad // after this timeout, acceptTLS continues to wait for the first byte
 	}
@@ -171,7 +171,7 @@ func (s *splitListener) acceptTLS(ctx context.Context, raw net.Conn) (incomingCo
 		}
 		return incomingConn{}, 0, err
 	}
-	if c, first, err = s.firstByte(inner, greetingTimeout); errors.Is(err, os.ErrDeadlineExceeded) {
+	if c, first, err = s.firstByte(inner, ConnectTimeout); errors.Is(err, os.ErrDeadlineExceeded) {
 		err = nil
 	}
 	return incomingConn{conn: encryptedConn{c, raw, principal}, encrypted: true, principal: principal}, first, err
@@ -190,7 +190,7 @@ func (e encryptedConn) Principal() string { return e.principal }
 // NetConn returns the socket under TLS.
 func (e encryptedConn) NetConn() net.Conn { return e.socket }
 
-// firstByte waits for a connection's first byte. Nodes give up after greetingTimeout, so a longer silence means a Kafka
+// firstByte waits for a connection's first byte. Nodes give up after ConnectTimeout, so a longer silence means a Kafka
 // client. If many connections are waiting, the wait ends early, so that silent clients neither delay others nor get evicted.
 func (s *splitListener) firstByte(raw net.Conn, timeout time.Duration) (c net.Conn, first byte, err error) {
 	for range timeout / firstByteTimeoutUnderLoad {

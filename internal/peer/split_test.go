@@ -35,7 +35,7 @@ func TestALateGreetingIsStillANodes(t *testing.T) {
 		return c, Anonymous, err
 	}
 	for _, g := range []Guard{{}, {NodesOnly: true}, {TLS: oneByte}} {
-		for _, late := range []time.Duration{700 * time.Millisecond, greetingTimeout - time.Millisecond} {
+		for _, late := range []time.Duration{700 * time.Millisecond, ConnectTimeout - time.Millisecond} {
 			synctest.Test(t, func(t *testing.T) {
 				m, l := New(nil, Identity{Node: 1}), make(pipes)
 				defer m.Close()
@@ -73,8 +73,8 @@ func TestManySilentClientsAreAllServedAndDelayNoNodeForLong(t *testing.T) {
 		defer d.conn.Close()
 		_, err := d.roundTrip(greeting{Stream: callStream})
 		require.NoError(t, err)
-		require.Less(t, time.Since(began), greetingTimeout/2)
-		time.Sleep(2 * greetingTimeout)
+		require.Less(t, time.Since(began), ConnectTimeout/2)
+		time.Sleep(2 * ConnectTimeout)
 		require.Len(t, served, cap(served))
 	})
 }
