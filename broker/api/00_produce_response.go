@@ -18,7 +18,9 @@ func (p *produceState) respond(out *wire.Out) {
 	for i := range p.resp.Topics {
 		t := &p.resp.Topics[i]
 		for j := range t.Partitions {
-			switch result := &t.Partitions[j]; {
+			result := &t.Partitions[j]
+			p.call.gaps.explain(t, result)
+			switch {
 			case result.ErrorCode == codeKafkaStorageError && q.Version < 4:
 				result.ErrorCode = codeNotLeaderOrFollower // older clients would not retry the original error
 			case q.Version >= 10 && (result.ErrorCode == codeNotLeaderOrFollower || result.ErrorCode == codeFencedLeaderEpoch):

@@ -36,6 +36,7 @@ type Conn struct {
 
 	// holds has the batches that wait for disk space. It has its own lock, because deferred responses use it too.
 	holds diskFullQueue
+	gaps  refusalGaps
 	// forwardStream is nil until the connection writes to a bucket topic.
 	forwardStream *forward.Stream
 
