@@ -6,6 +6,7 @@
 // responses, the lease, and Lifecycle, which sends the requests. HandOver runs the steps
 // of an orderly stop, and WriteGate holds writes back during them. A step that fails or
 // runs out of time does not prevent the stop. Leadership says what this broker is sure to lead.
+// A lapse of the lease is logged and counted.
 //
 // May not touch: sockets, files, the choice of a leader.
 //

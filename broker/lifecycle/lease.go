@@ -71,6 +71,13 @@ func (s lease) rulesOutLeaderChange(img *image.Image, p *image.Partition, self c
 	})
 }
 
+// lapsed reports whether another unfenced broker may have taken over partitions unnoticed by self.
+func (s lease) lapsed(img *image.Image, self cluster.BrokerID, now time.Time) bool {
+	return !now.Before(s.until) && slices.ContainsFunc(img.Brokers(), func(b *image.Broker) bool {
+		return b.ID != self && !b.Fenced && !now.Before(s.noTakeoverUntil[b.ID])
+	})
+}
+
 // Leads reports whether this broker leads a partition and can still be sure of it.
 // It takes no lock and does not allocate.
 func (l *Lifecycle) Leads(tp cluster.TopicPartition) bool {
@@ -89,6 +96,44 @@ func (l *Lifecycle) LeaderMayBeStale(p *image.Partition) bool {
 // SinceLeaseExpiry returns how long ago the last lease granted by the controller expired; it is negative while that lease is
 // valid. It ignores extensions by peers, so it bounds how stale this broker's metadata and tier catalog may be.
 func (l *Lifecycle) SinceLeaseExpiry() time.Duration { return time.Since(l.lease.Load().until) }
+
+// LeaseLapses returns how often the lease of this running broker has lapsed.
+func (l *Lifecycle) LeaseLapses() int64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.lapses
+}
+
+// reportLapse logs and counts a lapse of the lease, and logs its end. Call it before the lease is
+// extended too, so that no lapse is missed.
+func (l *Lifecycle) reportLapse() {
+	if l.cfg.Cluster == nil {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	s, now := l.lease.Load(), time.Now()
+	lapsed := s.lapsed(l.cfg.Cluster.Image(), l.cfg.Registration.Broker, now)
+	switch {
+	case lapsed && !l.inLapse && l.machine.phase == Running:
+		l.inLapse = true
+		l.lapses++
+		l.cfg.Logger.Warn("lease lapsed, this broker refuses partitions that another may have taken over", "reason", l.lapseReason(s, now))
+	case !lapsed && l.inLapse:
+		l.inLapse = false
+		l.cfg.Logger.Info("lease renewed")
+	}
+}
+
+func (l *Lifecycle) lapseReason(s *lease, now time.Time) string {
+	switch {
+	case l.cfg.Disks() == cluster.Unhealthy:
+		return "its disk hangs"
+	case !now.Before(s.sessionEnd):
+		return "no heartbeat was answered for a whole session"
+	}
+	return "it has lost contact with the controller"
+}
 
 // healthToReport returns the health to report in a heartbeat. An expired session counts as unhealthy: a broker that gets
 // heartbeat responses too late would otherwise remain leader of partitions that it does not serve.
@@ -121,9 +166,11 @@ func (l *Lifecycle) renewLease(sent time.Time, sessionTimeout time.Duration) {
 	if l.cfg.hasSilenceTimeout() {
 		s.timeout = min(s.timeout, config.SilenceTimeout)
 	}
+	l.reportLapse()
 	if !l.mustDropLease() {
 		l.lease.Store(s.extendedTo(sent.Add(s.timeout)))
 	}
+	l.reportLapse()
 }
 
 // DisksChanged must be called whenever the result of Config.Disks changes to or from Unhealthy.
@@ -136,6 +183,7 @@ func (l *Lifecycle) DisksChanged() {
 func (l *Lifecycle) pollPeersToExtendLease() {
 	next := time.Now()
 	for chans.Sleep(l.ctx, time.Until(next)) {
+		l.reportLapse()
 		s, asked := l.lease.Load(), time.Now()
 		if s.session == 0 || l.mustDropLease() { // no lease to continue
 			next = asked.Add(l.cfg.HeartbeatEvery)
@@ -157,6 +205,7 @@ func (l *Lifecycle) pollPeersToExtendLease() {
 		if heard {
 			extended = extended.extendedByContact(asked, time.Now())
 		}
+		l.reportLapse()
 		l.lease.CompareAndSwap(s, extended)
 	}
 }

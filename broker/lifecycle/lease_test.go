@@ -2,6 +2,8 @@ package lifecycle
 
 import (
 	"context"
+	"log/slog"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -33,6 +35,7 @@ type fakeCluster struct {
 	vouching []cluster.BrokerID
 	dead     map[cluster.BrokerID]time.Time
 	heard    bool
+	log      strings.Builder
 }
 
 func (c *fakeCluster) Image() *image.Image { return c.img }
@@ -61,6 +64,8 @@ func withFeaturesAndLease(t *testing.T, features map[string]request.FeatureRange
 	}
 	img, _, err := image.Empty().Apply(image.Position{Index: 1, Term: 1}, command.Command{Level: 1, ControllerEpoch: 1, Records: []command.Record{
 		command.ControllerStarted{Node: 2},
+		command.BrokerRegistered{ID: 2},
+		command.BrokerState{ID: 2, Epoch: 1},
 		command.TopicCreated{ID: replicated.Topic, Name: "t", Partitions: 3},
 		command.PartitionsAdded{Topic: replicated.Topic, Total: 3, Partitions: []command.NewPartition{on(1, 2, 3), on(1), on(2, 1)}},
 	}})
@@ -72,6 +77,7 @@ func withFeaturesAndLease(t *testing.T, features map[string]request.FeatureRange
 			HeartbeatEvery: session - time.Second, RequestTimeout: session / 2,
 			Activate: func(cluster.BrokerEpoch) {}, AppliedIndex: func() uint64 { return 42 },
 			OfflineDirs: func() []cluster.DirectoryID { return nil }, Failed: func(err error) { c.failed <- err },
+			Logger: slog.New(slog.NewTextHandler(&c.log, nil)),
 		})
 		defer l.Close()
 		require.False(t, l.Leads(replicated))
@@ -146,6 +152,30 @@ func TestWitnessesStandInForTheController(t *testing.T) {
 		// Broker 2 may have led before it died.
 		c.set(func() { c.dead = map[cluster.BrokerID]time.Time{2: time.Now(), 3: c.dead[3]} })
 		requireLeadsThroughout(t, l, false)
+	})
+}
+
+func TestLapsesAreLoggedAndCounted(t *testing.T) {
+	withLease(t, func(t *testing.T, c *fakeCluster, l *Lifecycle) {
+		c.set(func() { c.down, c.vouching = request.ErrNotController, []cluster.BrokerID{2} })
+		time.Sleep(3 * session)
+		require.Zero(t, l.LeaseLapses(), "the other broker vouches")
+		c.set(func() { c.vouching = nil })
+		time.Sleep(3 * session)
+		require.EqualValues(t, 1, l.LeaseLapses())
+
+		c.set(func() { c.down, c.beats = nil, nil })
+		time.Sleep(session)
+		c.set(func() {
+			require.True(t, c.beats[0].OnlyLate)
+			require.False(t, c.beats[1].OnlyLate)
+			c.down = request.ErrNotController
+		})
+		time.Sleep(2 * session)
+		require.EqualValues(t, 2, l.LeaseLapses())
+		require.NoError(t, l.Close())
+		require.Equal(t, 2, strings.Count(c.log.String(), "lease lapsed"))
+		require.Equal(t, 1, strings.Count(c.log.String(), "lease renewed"))
 	})
 }
 

@@ -83,6 +83,8 @@ type Lifecycle struct {
 	lastErr  error
 	changed  chan struct{} // closed and replaced when the phase changes
 	activate sync.Once
+	inLapse  bool // the lease has lapsed, and that is logged
+	lapses   int64
 }
 
 // Start begins to register the broker with the controller, in the background.
@@ -139,6 +141,7 @@ func (l *Lifecycle) run() {
 // sendNextRequest sends one registration or heartbeat and handles the response.
 func (l *Lifecycle) sendNextRequest() (wait time.Duration, more bool) {
 	beat := request.Heartbeat{CaughtUpTo: l.cfg.AppliedIndex(), OfflineDirs: l.cfg.OfflineDirs(), Condition: l.healthToReport(), Unreached: l.unreachedBrokers()}
+	beat.OnlyLate = beat.Condition == cluster.Unhealthy && l.cfg.Disks() == cluster.Healthy
 	if l.cfg.Cordoned != nil {
 		beat.Cordoned = l.cfg.Cordoned()
 	}

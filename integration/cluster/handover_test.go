@@ -27,7 +27,7 @@ import (
 // startInBubble starts three nodes on the hosts n1 to n3. Node 1 is the controller.
 // onDisk sees each call to the disk of the node at an index.
 func startInBubble(t *testing.T, network *memnet.Net, onDisk func(int, disktest.Op), settings ...map[string]string) []*serve.Node {
-	nodes, store := make([]*serve.Node, 3), mem.New()
+	nodes, store := make([]*serve.Node, max(3, len(settings))), mem.New()
 	var starts sync.WaitGroup
 	for i := range nodes {
 		host := fmt.Sprint("n", i+1)

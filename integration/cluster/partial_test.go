@@ -48,7 +48,8 @@ type syncDelay struct {
 	ended chan struct{}
 }
 
-// withHalfBroken runs a subtest. settings are further keys for node 1, node 2 and so on.
+// withHalfBroken runs a subtest. settings are further keys for node 1, node 2 and so on. Beyond
+// the third, each adds an observer.
 func withHalfBroken(t *testing.T, name string, test func(*testing.T, *halfBroken), settings ...map[string]string) {
 	t.Run(name, func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
@@ -71,6 +72,9 @@ func withHalfBroken(t *testing.T, name string, test func(*testing.T, *halfBroken
 // onDisk spares the Pebble databases other than Raft's log. They wait on locks that would
 // stop the fake clock.
 func (c *halfBroken) onDisk(node int, op disktest.Op) {
+	if node >= len(c.delays) {
+		return
+	}
 	d := c.delays[node].Load()
 	if d != nil && c.writesToo.Load() && (op.Kind == disktest.OpWriteAt || op.Kind == disktest.OpWriteV) && strings.HasPrefix(op.Name, "/logs/") {
 		<-d.ended

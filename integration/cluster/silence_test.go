@@ -8,6 +8,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"strandline/integration/kit"
+	"strandline/internal/cluster"
+	"strandline/internal/peer"
 )
 
 // untilReplaced returns how long it takes until the next node accepts acks=all for a victim's topic.
@@ -107,5 +111,111 @@ func TestControllerThatOneBrokerCannotDialResignsInTime(t *testing.T) {
 		c.net.Drop("n2", "n1", 9093)
 		time.Sleep(healsWithin)
 		c.requireNoneWasFenced()
+	})
+}
+
+// requireLeadsFor asks each broker for its own topic, over connections that were opened before the fault.
+func (c *halfBroken) requireLeadsFor(lasts time.Duration, fault func(), ids ...int32) {
+	sockets := map[int32]*kit.Raw{}
+	for _, id := range ids {
+		sockets[id] = c.connect(id)
+		defer sockets[id].Close()
+	}
+	fault()
+	for began := time.Now(); time.Since(began) < lasts; time.Sleep(100 * time.Millisecond) {
+		for id, socket := range sockets {
+			code := soleErrorCode(socket.Call(produceOfValue(fmt.Sprint("t", id), 1, "v")))
+			require.Zero(c.t, code, "broker %d after %v", id, time.Since(began))
+		}
+	}
+}
+
+func TestSlowDials(t *testing.T) {
+	withHalfBroken(t, "end no lease", func(_ *testing.T, c *halfBroken) {
+		time.Sleep(4 * peer.KeepOpenInterval) // unused connections close
+		c.requireLeadsFor(20*time.Second, func() {
+			c.net.SetDialDelay(3 * time.Second)
+			c.delaySyncs("/metadata", 1500*time.Millisecond, 1)
+		}, 1, 2, 3)
+		c.requireNoneWasFenced()
+	})
+	withHalfBroken(t, "end no lease after a reset", func(_ *testing.T, c *halfBroken) {
+		c.requireLeadsFor(20*time.Second, func() {
+			c.net.SetDialDelay(700 * time.Millisecond)
+			c.net.Reset("n1", "n2")
+			c.delaySyncs("/metadata", 1500*time.Millisecond, 1)
+		}, 1, 2, 3)
+		c.requireNoneWasFenced()
+	})
+	withHalfBroken(t, "let a silent controller be replaced", func(t *testing.T, c *halfBroken) {
+		c.net.SetDialDelay(2500 * time.Millisecond)
+		around(1, c.net.Cut)
+		time.Sleep(2 * healsWithin)
+		require.Contains(t, c.shape(2), "6 in sync")
+		require.False(t, c.isActive(1))
+	})
+	withHalfBroken(t, "let a hung controller resign", func(t *testing.T, c *halfBroken) {
+		c.net.SetDialDelay(700 * time.Millisecond)
+		c.delaySyncs("/", hang, 1)
+		time.Sleep(2 * healsWithin)
+		require.Contains(t, c.shape(2), "6 in sync")
+		require.False(t, c.isActive(1))
+	})
+}
+
+// The brokers' last heartbeats arrive together, as they do after an election.
+func TestLossOfTheLargestZone(t *testing.T) {
+	for _, row := range []struct {
+		brokers int
+		lost    []int32
+	}{
+		{4, []int32{3, 4}},
+		{4, []int32{1, 4}},
+		{5, []int32{3, 4}},
+		{5, []int32{1, 4}},
+		{7, []int32{3, 4, 5}},
+		{7, []int32{1, 4, 5}},
+		{8, []int32{3, 4, 5}},
+		{8, []int32{1, 4, 5}},
+	} {
+		if row.brokers > 4 && !kit.Long() {
+			continue
+		}
+		withHalfBroken(t, fmt.Sprint(row.lost, " of ", row.brokers), func(t *testing.T, c *halfBroken) {
+			began := time.Now()
+			for _, id := range row.lost {
+				c.net.Host(hostOf(id)).Freeze()
+				defer c.net.Host(hostOf(id)).Thaw()
+			}
+			for _, id := range row.lost {
+				for c.isActive(id) && time.Since(began) < time.Minute {
+					time.Sleep(50 * time.Millisecond)
+				}
+			}
+			t.Log(time.Since(began))
+			require.Less(t, time.Since(began), 13*time.Second)
+			require.True(t, c.isActive(2))
+		}, make([]map[string]string, row.brokers)...)
+	}
+}
+
+// isActive reports whether a broker is neither fenced nor sidelined in the image of node 2.
+func (c *halfBroken) isActive(id int32) bool {
+	b, _ := c.nodes[1].Image().Broker(cluster.BrokerID(id))
+	return b.Active()
+}
+
+// Node 3 is slow to apply the first command of the new controller, so its first heartbeat is answered late.
+func TestTimeWithoutAControllerSidelinesNoBroker(t *testing.T) {
+	withHalfBroken(t, "", func(t *testing.T, c *halfBroken) {
+		around(1, c.net.Cut)
+		around(2, c.net.Cut)
+		time.Sleep(12 * time.Second)
+		c.repair()
+		c.delaySyncs("/metadata", 900*time.Millisecond, 3)
+		for range 200 {
+			time.Sleep(100 * time.Millisecond)
+			require.True(t, c.isActive(1) && c.isActive(2) && c.isActive(3))
+		}
 	})
 }

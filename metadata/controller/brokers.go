@@ -20,6 +20,7 @@ type brokerSession struct {
 	// stopping keeps a heartbeat that arrives late from undoing a controlled shutdown.
 	stopping     bool
 	condition    cluster.Condition
+	onlyLate     bool // see request.Heartbeat
 	unreached    []cluster.BrokerID
 	reported     time.Time // when the last heartbeat arrived; unlike last, not adjusted for pauses of this node
 	contact      time.Time // silence counts from here if that is after last; see fenceSilentBrokers
@@ -133,6 +134,7 @@ func (c *Controller) heartbeat(r request.Heartbeat) (request.Result, error) {
 	}
 	s.last, s.heard, s.stopping = c.now, true, s.stopping || r.WantShutdown
 	s.condition, s.unreached, s.reported, s.replicaLimit = r.Condition, r.Unreached, c.now, r.ReplicaLimit
+	s.onlyLate = r.OnlyLate
 	if caughtUp { // only a caught-up broker has the current dynamic config, which says which directories are cordoned
 		if err := c.recordCordonedDirs(b, r.Cordoned); err != nil {
 			return nil, err
@@ -193,8 +195,8 @@ func (c *Controller) fence(b *image.Broker) {
 }
 
 // expireSessions fences brokers whose heartbeats have timed out. If more than a third of the brokers time out together, the
-// controller itself may be disconnected, so it first waits for one more session timeout. It does not wait if only one of several
-// brokers has timed out.
+// controller itself may be disconnected, so it waits until it can rule that out, for one more session timeout at most. It does
+// not wait if only one of several brokers has timed out.
 func (c *Controller) expireSessions() {
 	timeout := c.cfg.Broker.SessionTimeout
 	if late := c.now.Sub(c.lastTick) - timeout/2; late > 0 {
@@ -222,10 +224,10 @@ func (c *Controller) expireSessions() {
 		c.suspectAt = time.Time{}
 		return
 	}
-	if suggestsOwnFault(len(silent), unfenced) {
+	if suggestsOwnFault(len(silent), unfenced) && !c.rulesOutOwnFault() {
 		if c.suspectAt.IsZero() {
 			c.suspectAt = c.now
-			c.log.Warn("over a third of the brokers are silent, waiting one more session", "silent", len(silent), "of", unfenced)
+			c.log.Warn("over a third of the brokers are silent and the fault may be this node's, waiting up to one more session", "silent", len(silent), "of", unfenced)
 		}
 		if c.now.Sub(c.suspectAt) < timeout {
 			return

@@ -26,6 +26,10 @@ func (c *Controller) moveLeadershipOffUnhealthyBrokers() {
 			s.unfitSince = time.Time{}
 			continue
 		}
+		if s.onlyLate && c.now.Sub(c.absentAt) < timeout { // the session without an answer includes this controller's absence
+			s.unfitSince = time.Time{}
+			continue
+		}
 		if s.unfitSince.IsZero() {
 			s.unfitSince = c.now
 		}

@@ -14,6 +14,7 @@ type reports map[cluster.BrokerID]request.Heartbeat
 
 var (
 	unfit  = request.Heartbeat{Condition: cluster.Unhealthy}
+	late   = request.Heartbeat{Condition: cluster.Unhealthy, OnlyLate: true}
 	ailing = request.Heartbeat{Condition: cluster.Degraded}
 )
 
@@ -69,6 +70,28 @@ func TestReportsFromBeforeAPauseSidelineNoBroker(t *testing.T) {
 		f.play(f.c.Tick(f.now))
 	}
 	f.has("leader=1; isr=[1 2 3]")
+}
+
+func TestControllersAbsenceCountsAgainstNoBroker(t *testing.T) {
+	for name, absence := range map[string]func(*fleet){
+		"an election": (*fleet).newController,
+		"a pause":     func(f *fleet) { f.now = f.now.Add(time.Minute) },
+		"no commits": func(f *fleet) {
+			f.c.cfg.LastCommit = func() time.Time { return time.Time{} }
+			f.report(time.Second, nil)
+			f.c.cfg.LastCommit = nil
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFleet(t, 4).on(1, 2, 3, 4)
+			f.report(time.Minute, nil)
+			absence(f)
+			f.report(f.cfg.Broker.SessionTimeout, reports{1: late, 2: late, 4: unfit})
+			f.inSync(1, 2, 3)
+			f.report(2*time.Second, reports{2: late, 4: unfit})
+			f.inSync(1, 3)
+		})
+	}
 }
 
 func TestSidelinedBrokerKeepsWhatNoOtherCanLead(t *testing.T) {

@@ -53,6 +53,9 @@ type Config struct {
 	Wall func() time.Time
 	// LastContact returns when a broker last asked this node to confirm its lease. If it is nil, only sessions expire.
 	LastContact func(cluster.BrokerID) time.Time
+	// LastCommit returns when this node last committed a Raft entry as leader, as each heartbeat in a cluster makes it do.
+	// If it is nil, the controller assumes that it can commit.
+	LastCommit func() time.Time
 }
 
 // Output holds the commands and the reply that result from a call. Commands may
@@ -92,6 +95,8 @@ type Controller struct {
 
 	anyQuiet    bool      // at the last tick, a broker had been silent for quietAfter
 	manyQuietAt time.Time // when that was last true of over a third of the brokers
+	absentAt    time.Time // when this controller last could not answer heartbeats; see noteOwnFaults
+	aloneAt     time.Time // when it last heard no other node's broker
 
 	out  Output // collects the output of the call in progress
 	now  time.Time
@@ -120,6 +125,7 @@ func (c *Controller) Start(img *image.Image, epoch cluster.ControllerEpoch, now 
 	c.active, c.epoch = true, epoch
 	c.img, c.inflight, c.partitions = img, nil, map[cluster.TopicPartition]*catalogOverlay{}
 	c.sessions, c.lastTick, c.suspectAt, c.dirty = map[cluster.BrokerID]*brokerSession{}, now, time.Time{}, true
+	c.absentAt, c.aloneAt = now, now
 	c.balanced, c.joining, c.stranded = now, map[cluster.BrokerID]time.Time{}, 0
 	c.mover = replicaMoveState{down: map[cluster.BrokerID]brokerOutage{}, recovered: now}
 	records := []command.Record{command.ControllerStarted{Node: c.cfg.Node}}
@@ -300,6 +306,7 @@ func (c *Controller) Tick(now time.Time) Output {
 		return Output{}
 	}
 	c.resetOutputAndSetTime(now)
+	c.noteOwnFaults(now.Sub(c.lastTick))
 	c.fenceSilentBrokers(now.Sub(c.lastTick))
 	c.expireSessions()
 	c.moveLeadershipOffUnhealthyBrokers()

@@ -67,3 +67,21 @@ func (c *Controller) fenceSilentBrokers(sinceLastTick time.Duration) {
 func suggestsOwnFault(silent, unfenced int) bool {
 	return silent*3 > unfenced && (silent > 1 || unfenced == 1)
 }
+
+// noteOwnFaults records whether this controller is the likely cause of missing or late heartbeats. It is absent while it is
+// paused or cannot commit. It is alone while it hears no broker of another node.
+func (c *Controller) noteOwnFaults(sinceLastTick time.Duration) {
+	paused := sinceLastTick >= c.cfg.Broker.SessionTimeout/2
+	if paused || c.cfg.LastCommit != nil && c.heartbeatOverdue(c.cfg.LastCommit(), c.now) {
+		c.absentAt = c.now
+	}
+	if !slices.ContainsFunc(c.img.Brokers(), func(b *image.Broker) bool { return b.ID != c.cfg.Node && c.hasRecentHeartbeat(b) }) {
+		c.aloneAt = c.now
+	}
+}
+
+// rulesOutOwnFault reports whether this controller has committed and heard other brokers for half a session. After a fault
+// of its own, that is enough for every running broker to reach it again.
+func (c *Controller) rulesOutOwnFault() bool {
+	return min(c.now.Sub(c.absentAt), c.now.Sub(c.aloneAt)) >= c.cfg.Broker.SessionTimeout/2
+}

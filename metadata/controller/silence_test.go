@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -88,6 +89,41 @@ func TestTimeToFenceASilentBroker(t *testing.T) {
 			row.before(f)
 			require.Equal(t, row.want, f.untilFenced(time.Minute, 1, 2))
 			require.Equal(t, image.ClusterLevel, f.img.Level())
+		})
+	}
+}
+
+// Broker 1 runs on the controller's node. All others fall silent, except those that beat.
+func TestTimeToFenceManySilentBrokers(t *testing.T) {
+	const session = 9 * time.Second
+	for name, row := range map[string]struct {
+		brokers cluster.BrokerID
+		beating ids
+		want    time.Duration
+		before  func(*fleet)
+	}{
+		"two of four":              {brokers: 4, beating: ids{1, 2}, want: session},
+		"two of five":              {brokers: 5, beating: ids{1, 2, 3}, want: session},
+		"three of seven":           {brokers: 7, beating: ids{1, 2, 3, 4}, want: session},
+		"three of eight":           {brokers: 8, beating: ids{1, 2, 3, 4, 5}, want: session},
+		"under a new controller":   {brokers: 4, beating: ids{1, 2}, want: session, before: (*fleet).newController},
+		"it hears no other broker": {brokers: 4, beating: ids{1}, want: 2 * session},
+		"it cannot commit": {brokers: 4, beating: ids{1, 2}, want: 2 * session, before: func(f *fleet) {
+			f.c.cfg.LastCommit = func() time.Time { return time.Time{} }
+		}},
+		"its links have just returned": {brokers: 4, beating: ids{1, 2}, want: session / 2, before: func(f *fleet) {
+			f.untilFenced(session+time.Second, 1)
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFleet(t, row.brokers)
+			if row.before != nil {
+				row.before(f)
+			}
+			require.Equal(t, row.want, f.untilFenced(time.Minute, row.beating...))
+			for _, b := range f.img.Brokers() {
+				require.Equal(t, !slices.Contains(row.beating, b.ID), b.Fenced, b.ID)
+			}
 		})
 	}
 }

@@ -26,6 +26,7 @@ type barrierBatcher struct {
 	// slow counts the consecutive recent barriers that took at least slowAfter to commit.
 	slow      atomic.Int32
 	slowAfter time.Duration
+	committed atomic.Pointer[time.Time] // when a barrier last committed
 
 	mu      sync.Mutex
 	pending *raftBarrier
@@ -54,6 +55,14 @@ func (b *barrierBatcher) request(delay time.Duration) *raftBarrier {
 	return b.pending
 }
 
+// lastCommit returns when a barrier last committed, or the zero time.
+func (b *barrierBatcher) lastCommit() time.Time {
+	if at := b.committed.Load(); at != nil {
+		return *at
+	}
+	return time.Time{}
+}
+
 func (b *barrierBatcher) run(stop <-chan struct{}) {
 	for {
 		select {
@@ -68,6 +77,7 @@ func (b *barrierBatcher) run(stop <-chan struct{}) {
 		began := time.Now()
 		if b.q.Barrier() == nil {
 			next.term = b.q.Term()
+			b.committed.Store(new(time.Now()))
 		}
 		if b.slow.Add(1); time.Since(began) < b.slowAfter {
 			b.slow.Store(0)

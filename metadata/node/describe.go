@@ -52,7 +52,7 @@ func (n *Node) QuorumFromLeader(ctx context.Context) (watch.Quorum, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, helloTimeout)
 	defer cancel()
-	if q, err := peer.Call[watch.Quorum](ctx, n.cfg.Mesh, leader, describeMethod, struct{}{}); err == nil {
+	if q, err := peer.Query[watch.Quorum](ctx, n.cfg.Mesh, leader, describeMethod, struct{}{}); err == nil {
 		return q, nil
 	}
 	own.Leader = cluster.NoBroker

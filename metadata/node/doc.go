@@ -8,7 +8,8 @@
 //
 // Goroutines: those of state and quorum; the controller's loop, the one that
 // waits for its proposals, one for barriers, the dispatcher, a watcher for each
-// other node, and one of this node's own fitness as controller. Close ends them.
+// other node, one of this node's own fitness as controller, and one that keeps
+// the connections to the voters open. Close ends them.
 //
 // Files, under Config.Dir:
 //

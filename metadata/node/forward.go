@@ -220,6 +220,7 @@ func (n *Node) startForwardingHandlersAndMonitors() {
 	peer.Handle(n.cfg.Mesh, methodQuorumView, peer.Controller, n.serveQuorumView)
 	n.live.wg.Go(n.live.run)
 	if n.acceptsPeerConnections() {
+		n.live.wg.Go(func() { n.keepQuorumViewConnsOpen(n.live.ctx) })
 		n.live.wg.Go(func() { n.resignControllerWhenUnhealthy(n.live.ctx) })
 		n.live.wg.Go(func() { n.runDrainedVoterReplacement(n.live.ctx) })
 	}

@@ -21,7 +21,6 @@ const livenessStreamName = "presence"
 const (
 	livenessProbeInterval = 25 * time.Millisecond // probe interval while counting refused connections
 	downNodeProbeInterval = time.Second           // probe interval once a node is down or unreachable
-	probeTimeout          = 2 * time.Second       // bounds one attempt to connect
 )
 
 // livenessMonitor detects that another node's process has ended. Every node keeps a connection to
@@ -144,9 +143,7 @@ func (v *livenessMonitor) watchNode(ctx context.Context, to peer.Endpoint) {
 
 // connectAndWaitUntilClosed opens a liveness connection to a node and blocks until it closes. It returns an error only if opening fails.
 func (v *livenessMonitor) connectAndWaitUntilClosed(ctx context.Context, to peer.Endpoint) error {
-	opening, cancel := context.WithTimeout(ctx, probeTimeout)
-	defer cancel()
-	c, _, err := v.n.cfg.Mesh.Open(opening, to, livenessStreamName)
+	c, _, err := v.n.cfg.Mesh.Open(ctx, to, livenessStreamName)
 	if err != nil {
 		return err
 	}

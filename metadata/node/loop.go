@@ -91,15 +91,14 @@ type startBarrierResult struct {
 }
 
 func startControllerLoop(
-	ctrl *controller.Controller, q *quorum.Quorum, s *state.State, live *livenessMonitor, now func() time.Time, log *slog.Logger,
+	ctrl *controller.Controller, q *quorum.Quorum, barriers *barrierBatcher, s *state.State, live *livenessMonitor, now func() time.Time, log *slog.Logger,
 ) *controllerLoop {
 	l := &controllerLoop{
-		ctrl: ctrl, q: q, state: s, live: live, now: now, log: log,
+		ctrl: ctrl, q: q, barriers: barriers, state: s, live: live, now: now, log: log,
 		requests: make(chan *pendingRequest), queue: make(chan *inFlightItem, proposalQueueCapacity), done: make(chan *inFlightItem, proposalQueueCapacity),
 		planned:          make(chan *controller.Plan),
 		startBarrierDone: make(chan startBarrierResult), stop: make(chan struct{}), stopped: make(chan struct{}), activated: make(chan struct{}),
 	}
-	l.barriers = &barrierBatcher{q: q, wanted: make(chan struct{}, 1), slowAfter: live.n.cfg.Broker.SessionTimeout / 4}
 	l.wg.Go(func() { l.barriers.run(l.stopped) })
 	l.wg.Go(l.awaitProposals)
 	go l.run()

@@ -110,7 +110,7 @@ func (n *Node) serveNodeInfoExchange(_ context.Context, _ peer.Identity, c nodeI
 func (n *Node) exchangeNodeInfo(ctx context.Context, address string) (nodeInfo, error) {
 	ctx, cancel := context.WithTimeout(ctx, helloTimeout)
 	defer cancel()
-	return peer.Call[nodeInfo](ctx, n.cfg.Mesh, peer.Endpoint{Node: cluster.NoBroker, Address: address}, helloMethod, n.localInfo())
+	return peer.Query[nodeInfo](ctx, n.cfg.Mesh, peer.Endpoint{Node: cluster.NoBroker, Address: address}, helloMethod, n.localInfo())
 }
 
 // probeTargets lists the addresses of all nodes that this one knows, its own included.

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"strandline/internal/chans"
 	"strandline/internal/cluster"
 	"strandline/internal/peer"
 )
@@ -70,13 +71,24 @@ func (n *Node) collectQuorumViews(ctx context.Context, q quorumViewQuery, wanted
 		if !wanted(to.Node) {
 			return
 		}
-		if o, err := peer.Call[quorumView](ctx, n.cfg.Mesh, to, methodQuorumView, q); err == nil {
+		if o, err := peer.Query[quorumView](ctx, n.cfg.Mesh, to, methodQuorumView, q); err == nil {
 			mu.Lock()
 			defer mu.Unlock()
 			answers = append(answers, o)
 		}
 	})
 	return answers
+}
+
+// keepQuorumViewConnsOpen asks the voters for their views often enough that the connections stay open. A lease and an
+// early election need the answers sooner than a slow dial would allow.
+func (n *Node) keepQuorumViewConnsOpen(ctx context.Context) {
+	for chans.Sleep(ctx, peer.KeepOpenInterval) {
+		voters := n.voterServers()
+		asking, cancel := context.WithTimeout(ctx, peer.ConnectTimeout)
+		n.collectQuorumViews(asking, quorumViewQuery{}, func(id cluster.BrokerID) bool { return voters[id] != "" })
+		cancel()
+	}
 }
 
 // AwaitImagePropagation waits until the unfenced brokers have an image as new as this node's,

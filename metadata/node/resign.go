@@ -21,7 +21,8 @@ const slowBarriersBeforeResigning = 3
 // leadership transfer is not used, because it needs the disk.
 func (n *Node) resignControllerWhenUnhealthy(ctx context.Context) {
 	session := n.cfg.Broker.SessionTimeout
-	every := min(max(session/16, livenessProbeInterval), probeTimeout/2)
+	every := min(max(session/16, livenessProbeInterval), time.Second)
+	dialTimeout := every
 	for fit := time.Now(); ; {
 		if !chans.Sleep(ctx, every) {
 			return
@@ -32,11 +33,15 @@ func (n *Node) resignControllerWhenUnhealthy(ctx context.Context) {
 		}
 		failing := own.Condition == cluster.Unhealthy || own.Condition == cluster.Degraded && n.loop.barriers.slow.Load() >= slowBarriersBeforeResigning
 		if own.Leader != n.id || own.Retiring || !failing && !n.loop.missesHeartbeats.Load() {
+			dialTimeout = every
 			continue
 		}
-		asking, cancel := context.WithTimeout(ctx, 2*every)
-		others := n.collectQuorumViews(asking, quorumViewQuery{Dial: every}, func(cluster.BrokerID) bool { return true })
+		asking, cancel := context.WithTimeout(ctx, 2*dialTimeout)
+		others := n.collectQuorumViews(asking, quorumViewQuery{Dial: dialTimeout}, func(cluster.BrokerID) bool { return true })
 		cancel()
+		if allDialsFailed(others) { // they may only be slow
+			dialTimeout = min(2*dialTimeout, peer.ConnectTimeout)
+		}
 		voters := n.voterServers()
 		s := controllerSuccessorSelector{own: own, others: others, voters: voters, diskFailing: failing, longHang: time.Since(fit) >= session}
 		id, ok := s.bestSuccessor()
@@ -49,6 +54,11 @@ func (n *Node) resignControllerWhenUnhealthy(ctx context.Context) {
 		}
 		n.log.Warn("this node gives up the controller's role: "+reason, "successor", id)
 	}
+}
+
+// allDialsFailed reports whether nodes have answered, but none of them has reached another.
+func allDialsFailed(views []quorumView) bool {
+	return len(views) > 0 && !slices.ContainsFunc(views, func(o quorumView) bool { return len(o.Reached) > 0 })
 }
 
 // nominate asks a voter to start an election. If the disk allows it, the log stops growing first. Otherwise an entry in flight

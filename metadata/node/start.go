@@ -57,14 +57,16 @@ func (n *Node) Start(ctx context.Context, logDirsClusterID string) error {
 
 // startRaftAndController starts Raft and the controller's loop.
 func (n *Node) startRaftAndController() error {
+	barriers := &barrierBatcher{q: n.quorum, wanted: make(chan struct{}, 1), slowAfter: n.cfg.Broker.SessionTimeout / 4}
 	ctrl := controller.New(controller.Config{
 		Node: n.id, Broker: n.cfg.Broker, ClusterID: n.dir.ClusterID, Catalog: n.state, Logger: n.log, Wall: n.cfg.Now,
 		LastContact: func(id cluster.BrokerID) time.Time { return n.live.evidenceFor(id).asked },
+		LastCommit:  barriers.lastCommit,
 	})
 	if err := n.quorum.Start(); err != nil {
 		return err
 	}
-	n.loop = startControllerLoop(ctrl, n.quorum, n.state, n.live, time.Now, n.log)
+	n.loop = startControllerLoop(ctrl, n.quorum, barriers, n.state, n.live, time.Now, n.log)
 	n.startForwardingHandlersAndMonitors()
 	n.members.running.Store(true)
 	if n.cfg.Mesh != nil {

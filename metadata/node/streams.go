@@ -12,11 +12,7 @@ import (
 	"strandline/metadata/state"
 )
 
-const (
-	raftStream = "raft"
-	// dialTimeout bounds the attempt to connect to one address.
-	dialTimeout = 2 * time.Second
-)
+const raftStream = "raft"
 
 // raftStreamLayer implements quorum.StreamLayer over the mesh.
 type raftStreamLayer struct {
@@ -96,7 +92,7 @@ func (s *raftStreamLayer) dial(server string) (*raftConn, error) {
 }
 
 func (s *raftStreamLayer) open(server string, to peer.Endpoint) (*raftConn, error) {
-	ctx, cancel := context.WithTimeout(s.ctx, dialTimeout)
+	ctx, cancel := context.WithTimeout(s.ctx, peer.ConnectTimeout)
 	defer cancel()
 	raw, found, history, err := s.n.openRaftStreamAndReadHistory(ctx, to)
 	if err != nil {

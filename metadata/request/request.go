@@ -59,6 +59,8 @@ type Heartbeat struct {
 	WantShutdown bool
 	OfflineDirs  []cluster.DirectoryID
 	Condition    cluster.Condition `json:",omitempty"`
+	// OnlyLate says that Condition is Unhealthy although the disks are healthy: no heartbeat was answered for a session.
+	OnlyLate bool `json:",omitempty"`
 	// Unreached are the brokers whose inter-broker listener this one cannot reach.
 	Unreached []cluster.BrokerID `json:",omitempty"`
 	// Cordoned are the log directories in cordoned.log.dirs.

@@ -181,7 +181,7 @@ func (h *Host) Dial(ctx context.Context, address string) (net.Conn, error) {
 // handshake waits for one round trip to a machine.
 func (h *Host) handshake(ctx context.Context, way route) error {
 	n, name := h.net, way.to
-	answered, givenUp := time.Now().Add(2*n.delay(h.name, name)), time.Now().Add(connectMax)
+	answered, givenUp := time.Now().Add(n.dialDelay+2*n.delay(h.name, name)), time.Now().Add(connectMax)
 	for {
 		to := n.hosts[name]
 		switch {

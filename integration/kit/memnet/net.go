@@ -18,16 +18,17 @@ import (
 // Net is a set of machines and the links between them. Make it inside the bubble
 // that uses it. All methods may be called from several goroutines.
 type Net struct {
-	mu       sync.Mutex // guards the hosts, listeners and connections too
-	hosts    map[string]*Host
-	cut      map[link]bool
-	dropped  map[route]bool
-	refused  map[link]bool
-	delays   map[link]time.Duration
-	latency  time.Duration
-	conns    map[*conn]struct{} // the open ends
-	changed  signal             // wakes dials
-	lastPort int
+	mu        sync.Mutex // guards the hosts, listeners and connections too
+	hosts     map[string]*Host
+	cut       map[link]bool
+	dropped   map[route]bool
+	refused   map[link]bool
+	delays    map[link]time.Duration
+	latency   time.Duration
+	dialDelay time.Duration
+	conns     map[*conn]struct{} // the open ends
+	changed   signal             // wakes dials
+	lastPort  int
 }
 
 type link struct{ from, to string }
@@ -96,6 +97,9 @@ func (n *Net) Slow(a, b string, d time.Duration) {
 // SetLatency gives every link a base delay. With one, a loop of requests lets a fake
 // clock advance.
 func (n *Net) SetLatency(d time.Duration) { n.change(func() { n.latency = d }) }
+
+// SetDialDelay makes every new connection take d longer, as slow DNS, TLS or logins do. Open ones stay fast.
+func (n *Net) SetDialDelay(d time.Duration) { n.change(func() { n.dialDelay = d }) }
 
 // Repair undoes Cut, CutOneWay and Slow between two machines.
 func (n *Net) Repair(a, b string) {

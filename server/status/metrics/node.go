@@ -28,7 +28,17 @@ func buildInfo(version, commit string) prometheus.Collector {
 
 // Replicas returns the collectors that read r.Replicas.
 func Replicas(r *status.Reporter, index *keyindex.Index) []prometheus.Collector {
-	return []prometheus.Collector{diskCollector(r), topicSizes(r), partitionCollector(r), openTransactions(r), compactionCollector(r, index), isrCollector(r)}
+	return []prometheus.Collector{diskCollector(r), topicSizes(r), partitionCollector(r), openTransactions(r), compactionCollector(r, index), isrCollector(r), leaseCollector(r)}
+}
+
+var leaseLapses = desc("strandline_lease_lapses_total", "Times that this broker lost its lease, and so refused partitions that another may have taken over.")
+
+func leaseCollector(r *status.Reporter) prometheus.Collector {
+	return collector{[]*prometheus.Desc{leaseLapses}, func(out sampleWriter) {
+		if r.Serving() {
+			out.counter(leaseLapses, float64(r.Parts.Lifecycle.LeaseLapses()))
+		}
+	}}
 }
 
 var (
