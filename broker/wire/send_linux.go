@@ -120,21 +120,33 @@ func (s *Sender) nextInPageCache(r disk.Region, n int64) bool {
 	return true
 }
 
-// sendCopied sends the rest of a region whose file has no descriptor.
+// sendCopied sends the rest of a region whose file has no descriptor. Bytes in memory go to the socket as they are.
 func (s *Sender) sendCopied(fd int, p *placedRegion) bool {
+	if data, ok := p.region.InMemory(); ok {
+		return s.sendRegionBytes(fd, data[s.sentRegion:], p.tier)
+	}
 	b := GetBuffer(copyBufferBytes)
 	defer b.Free()
 	for s.sentRegion < p.region.Bytes {
 		chunk := b.B[:min(p.region.Bytes-s.sentRegion, copyBufferBytes)]
-		if s.err = s.readRegion(p.region, chunk, s.sentRegion); s.err != nil {
+		s.err = s.readRegion(p.region, chunk, s.sentRegion)
+		if s.err != nil || !s.sendRegionBytes(fd, chunk, p.tier) {
 			return false
 		}
-		n, err := unix.SendmsgN(fd, chunk, nil, nil, unix.MSG_MORE|unix.MSG_NOSIGNAL)
+	}
+	return true
+}
+
+// sendRegionBytes sends the next bytes of the current region. It returns false if the socket is full or s.err is set.
+func (s *Sender) sendRegionBytes(fd int, data []byte, tier Tier) bool {
+	for len(data) > 0 {
+		n, err := unix.SendmsgN(fd, data, nil, nil, unix.MSG_MORE|unix.MSG_NOSIGNAL)
 		switch {
 		case err == nil:
+			data = data[n:]
 			s.sentRegion += int64(n)
 			s.progress.Add(1)
-			s.stats.add(p.tier, CopyPath, int64(n))
+			s.stats.add(tier, CopyPath, int64(n))
 		case errors.Is(err, unix.EINTR):
 		case errors.Is(err, unix.EAGAIN):
 			return false

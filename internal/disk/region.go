@@ -112,5 +112,14 @@ func (r Region) ReadAt(p []byte, off int64) (int, error) {
 	return n, err
 }
 
+// InMemory returns the bytes of a region of a MemoryFile. They are valid until Release, and must not be changed.
+func (r Region) InMemory() ([]byte, bool) {
+	m, ok := r.Handle.file.(memoryFile)
+	if !ok || r.Position+r.Bytes > int64(len(m.data)) {
+		return nil, false
+	}
+	return m.data[r.Position:][:r.Bytes], true
+}
+
 // Release gives back the region's reference.
 func (r Region) Release() { r.Handle.Release() }
