@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -23,10 +24,11 @@ import (
 // The plain requests that the broker is compared with. A PUT has the default size of a part.
 const plainStreams, plainGetBytes, plainPutBytes = 16, 8 * mib, 16 * mib
 
-// fill writes whole segments of about size bytes together, in batches of 64 KB. One more
+// fill writes whole segments of about size bytes together, in batches of at most 64 KB. One more
 // batch seals the last segment. It returns the end offset of the sealed segments.
 func (r *rig) fill(partition int32, size, segment int) (sealed int64) {
-	const records, inFlight = 64, 5
+	const inFlight = 5
+	records := min(64, segment/1024)
 	builder := recordbatch.NewBuilder(recordbatch.Options{})
 	for range records {
 		builder.Add(time.Now().UnixMilli(), nil, make([]byte, 990))
@@ -47,7 +49,7 @@ func (r *rig) fill(partition int32, size, segment int) (sealed int64) {
 			require.NoError(r.t, err)
 		}
 	}
-	return int64(batches-1) * records
+	return int64((batches - 1) * records)
 }
 
 // fetcher is a consumer that reuses one buffer and decodes no records, so that it costs little.
@@ -125,7 +127,7 @@ func (r *rig) read(partitions ...int32) (got reading) {
 func (r *rig) plainGets() float64 {
 	var requests []*http.Request
 	for _, o := range r.store.List("") {
-		for at := int64(0); o.Size > smallSegment/2 && at < o.Size; at += plainGetBytes {
+		for at := int64(0); strings.HasSuffix(o.Key, ".seg") && at < o.Size; at += plainGetBytes {
 			req := r.request(http.MethodGet, o.Key, nil)
 			req.Header.Set("Range", fmt.Sprintf("bytes=%d-%d", at, at+plainGetBytes-1))
 			requests = append(requests, req)

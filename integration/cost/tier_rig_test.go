@@ -103,8 +103,7 @@ func (r *rig) awaitTier(partitions int, what string, done func(tierPartition) bo
 // archive writes about size bytes to each partition, waits until only the store has them,
 // and returns the partitions.
 func (r *rig) archive(partitions, size, segment int) (all []int32) {
-	segment = max(segment, smallSegment)
-	r.create(coldTopic, partitions, map[string]string{"remote.storage.enable": "true", "segment.bytes": strconv.Itoa(segment), "local.retention.bytes": "1"})
+	r.create(coldTopic, partitions, map[string]string{"remote.storage.enable": "true", "internal.segment.bytes": strconv.Itoa(segment), "local.retention.bytes": "1"})
 	var sealed int64
 	for p := range int32(partitions) {
 		sealed, all = r.fill(p, size, segment), append(all, p)
@@ -161,6 +160,9 @@ func (r *rig) warmMemory() (release func()) {
 	}
 	return prepareLoad(r.t, cacheMiB*mib)
 }
+
+// cachedBytes is the size of the broker's cache directory.
+func (r *rig) cachedBytes() float64 { return r.srv.Metric("strandline_cache_bytes") }
 
 // usage is what a load took. The counts include requests that outlasted it.
 type usage struct {

@@ -17,6 +17,8 @@ import (
 const (
 	mib                        = 1 << 20
 	largeSegment, smallSegment = 128 * mib, mib
+	// tinySegment is what a quiet partition uploads each hour.
+	tinySegment = 20 << 10
 	// rateLimit is the value of both limits, in bytes a second.
 	rateLimit = 100_000_000
 )
@@ -39,6 +41,7 @@ func BenchmarkTier(b *testing.B) {
 		}
 	}
 	b.Run("OneReader", bySegment(oneReader, size/2))
+	b.Run("SmallObjects", func(b *testing.B) { oneReader(b, *tierMiB*2*tinySegment, tinySegment) })
 	b.Run("48Partitions", func(b *testing.B) { manyPartitions(b, size) })
 	b.Run("200Readers", func(b *testing.B) { manyReaders(b, 2*size) })
 	b.Run("FirstFetch", firstFetch)
@@ -58,7 +61,7 @@ func oneReader(b *testing.B, size, segment int) {
 // manyPartitions reads 48 partitions on one connection.
 func manyPartitions(b *testing.B, size int) {
 	r := newRig(b)
-	besidePlainGets(b, r, r.archive(48, size/48, size/48/2)...)
+	besidePlainGets(b, r, r.archive(48, size/48, max(size/48/2, smallSegment))...)
 }
 
 func besidePlainGets(b *testing.B, r *rig, partitions ...int32) {
@@ -70,6 +73,7 @@ func besidePlainGets(b *testing.B, r *rig, partitions ...int32) {
 	reportBeside(b, r, plain, got.bytes, used)
 	b.ReportMetric(float64(used.Downloaded)/float64(got.bytes), "downloaded/delivered")
 	b.ReportMetric(float64(used.Gets), "GETs")
+	b.ReportMetric(r.cachedBytes()/float64(got.bytes), "cached/delivered")
 }
 
 func reportBeside(b *testing.B, r *rig, plain float64, bytes int, used usage) {
@@ -82,11 +86,11 @@ func reportBeside(b *testing.B, r *rig, plain float64, bytes int, used usage) {
 }
 
 // manyReaders gives each of 200 readers a partition. Together they read more than the
-// default cache holds.
+// cache's memory and directory hold.
 func manyReaders(b *testing.B, size int) {
 	const readers = 200
 	r := newRig(b)
-	partitions := r.archive(readers, size/readers, size/readers)
+	partitions := r.archive(readers, size/readers, max(size/readers, smallSegment))
 	r.restart()
 	got := make([]reading, readers)
 	used := r.measure(distant.Cloud, func() {
@@ -102,6 +106,7 @@ func manyReaders(b *testing.B, size int) {
 	}
 	b.ReportMetric(rate(delivered, used.took), "MB/s")
 	b.ReportMetric(float64(used.Downloaded)/float64(delivered), "downloaded/delivered")
+	b.ReportMetric(r.cachedBytes()/float64(delivered), "cached/delivered")
 }
 
 // firstFetch fetches 1 MiB of a cold partition and stops, at the start of an object and
