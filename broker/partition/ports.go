@@ -66,8 +66,8 @@ type RemoteSlice struct {
 	Regions    []disk.Region
 	Bytes      int
 	NextOffset cluster.Offset // exclusive end of the batches returned
-	// Aborted lists the aborted transactions that overlap the batches, if RemoteRead.Committed was set. The list comes from the
-	// same object as the batches, because compaction removes aborted batches together with their list entries.
+	// Aborted lists the aborted transactions that overlap the batches, if RemoteRead.Committed was set. Each entry comes from
+	// the same object as its batches, because compaction removes aborted batches together with their list entries.
 	Aborted []producerstate.AbortedTxn
 }
 

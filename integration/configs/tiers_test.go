@@ -102,6 +102,12 @@ var tierRows = map[string]func(t *testing.T){
 		n := with(t, "remote.cache.size.bytes=5000000")
 		require.EqualValues(t, 5000000, n.Metric("strandline_cache_limit_bytes"))
 	},
+	"remote.cache.memory.bytes": func(t *testing.T) {
+		n := with(t, "remote.cache.memory.bytes=5000000")
+		n.remote()
+		require.Positive(t, n.Metric("strandline_cache_memory_bytes"))
+		require.EqualValues(t, 5000000, n.Metric("strandline_cache_memory_limit_bytes"))
+	},
 	"remote.chunk.size.bytes": func(t *testing.T) {
 		n, b := bucketed(t, "remote.chunk.size.bytes=2097152")
 		topic := n.onlyRemote(10, 900_000)

@@ -94,6 +94,19 @@ func TestLargeSegment(t *testing.T) {
 	stop := watchCache(t, filepath.Join(s.Dir, "cache"), cacheLimit)
 	readAll(t, s.Addr, "large", records)
 	require.LessOrEqual(t, stop(), cacheLimit, "the cache directory never passes its limit")
+	require.Less(t, s.Metric("strandline_cache_written_bytes_total"), s.Metric("strandline_remote_read_bytes_total")/10, "a replay stays off the disk")
+}
+
+// readIntoCacheFiles repeats a read until the cache has written files for it.
+func readIntoCacheFiles(t *testing.T, s *kit.Server, read func()) {
+	t.Helper()
+	const apart = 2100 * time.Millisecond // closer reads count as one
+	read()
+	kit.Eventually(t, time.Minute, "the cache writes what is read again", func() bool {
+		<-time.After(apart)
+		read()
+		return s.Metric("strandline_cache_written_bytes_total") > 0
+	})
 }
 
 // watchCache samples a folder until the function that it returns is called,
@@ -148,6 +161,9 @@ func TestSendfileShare(t *testing.T) {
 		records := fill(t, s.Addr, topic, 24<<20)
 		if topic == "remote" {
 			kit.Eventually(t, 30*time.Second, "most is remote", func() bool { return listOffset(t, s.Addr, topic, 0, -4) > records/2 })
+			readIntoCacheFiles(t, s, func() { readAll(t, s.Addr, topic, records) })
+			require.Zero(t, s.Stop()) // the next reader finds nothing in memory
+			s.MustStart()
 		}
 		sent, copied := s.Metric("strandline_fetch_bytes_total", `path="sendfile"`, `tier="`+topic+`"`), s.Metric("strandline_fetch_bytes_total", `path="copy"`, `tier="`+topic+`"`)
 		readAll(t, s.Addr, topic, records)

@@ -350,13 +350,13 @@ func TestJunkInTheCache(t *testing.T) {
 	b.write("cached", 0, 0, 100, size, time.Time{})
 	b.tiered("cached", 0, 8)
 	b.localOnlyTail("cached", 0)
-	b.check("cached", 0, 0, 90, size)
 	cache := filepath.Join(b.Dir, "cache")
 	for i, spoil := range []func(path string) error{
 		func(p string) error { return os.Truncate(p, 7) },
 		func(p string) error { return os.WriteFile(p, []byte(strings.Repeat("junk", 5000)), 0o600) },
 		func(p string) error { return os.WriteFile(p, nil, 0o600) },
 	} {
+		readIntoCacheFiles(t, b.Server, func() { b.check("cached", 0, 0, 90, size) })
 		if i%2 == 0 {
 			require.Zero(t, b.Stop())
 		} else {

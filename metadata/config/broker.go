@@ -136,7 +136,9 @@ type Store struct {
 type Cache struct {
 	Dir        string
 	LimitBytes int64
-	ChunkBytes int64
+	// MemoryBytes bounds the remote data in memory. It holds at least four chunks.
+	MemoryBytes int64
+	ChunkBytes  int64
 }
 
 // Endpoint is one listener: NAME://host:port. Host "" is every address.

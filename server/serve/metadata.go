@@ -53,7 +53,8 @@ func (n *Node) openDirectories(context.Context) (err error) {
 	}
 	n.onClose("log directories", func(context.Context) error { return n.dirs.Close() })
 	n.cache, err = rangecache.Open(rangecache.Config{
-		FS: n.descriptors.GuardFS(n.cfg.FS), Dir: b.Cache.Dir, LimitBytes: b.Cache.LimitBytes, Logger: n.cfg.Logger,
+		FS: n.descriptors.GuardFS(n.cfg.FS), Dir: b.Cache.Dir, Logger: n.cfg.Logger,
+		LimitBytes: b.Cache.LimitBytes, MemoryLimitBytes: b.Cache.MemoryBytes,
 		// Prefetching may use three quarters of the concurrent GETs; the rest is kept for waiting Fetch requests.
 		PrefetchLimit: max(1, int(b.TierReaders)*3/4),
 		// Make the cache leave twice disk.reserved.bytes free. Local segments are evicted when free space falls to 1.5 times

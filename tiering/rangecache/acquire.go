@@ -8,34 +8,28 @@ import (
 	"strandline/internal/disk"
 )
 
-// errCachedFileDamaged means that a file from an earlier run was damaged and has been
-// removed.
-var errCachedFileDamaged = errors.New("the cached range was damaged")
-
-// openAttempts bounds how often a range is downloaded again because its file turned
-// out missing or damaged.
+// openAttempts bounds how often a range is downloaded again because its file cannot be opened.
 const openAttempts = 3
 
-// Acquire returns the cached data for keys, which must be ascending ranges of one object. It waits for cache space only for the
-// first key, so it may return fewer Regions than keys, but always at least one or an error. Missing ranges are downloaded from
-// src, adjacent ranges in one request. Each Region covers its whole range, and the caller must release it.
+// Acquire returns the cached data for keys, which must be ascending ranges of one object. It waits for other readers' memory
+// only for the first key, so it may return fewer Regions than keys, but always at least one or an error. Missing ranges are
+// downloaded from src, adjacent ranges in one request. Each Region covers its whole range, and the caller must release it.
 //
 // If ctx ends, Acquire returns the Regions acquired so far or the context's error. The downloads continue in the
 // background (C5).
 func (c *Cache) Acquire(ctx context.Context, keys []Key, src Source) ([]disk.Region, error) {
-	first, err := c.acquireFirst(ctx, keys, src, priorityRequired)
+	first, err := c.acquireFirst(ctx, keys, src, false)
 	if err != nil {
 		return nil, err
 	}
 	return append([]disk.Region{first}, c.AcquireMore(ctx, keys[1:], src)...), nil
 }
 
-// AcquireMore is Acquire for a caller that already holds ranges (C7): it waits for no
-// space, and returns as many Regions as it can, maybe none.
+// AcquireMore is Acquire for a caller that already holds ranges (C7). It returns as many Regions as it can, maybe none.
 func (c *Cache) AcquireMore(ctx context.Context, keys []Key, src Source) []disk.Region {
 	var regions []disk.Region
 	for i := range keys {
-		r, err := c.acquireFirst(ctx, keys[i:], src, priorityOptional)
+		r, err := c.acquireFirst(ctx, keys[i:], src, true)
 		if err != nil {
 			break
 		}
@@ -46,113 +40,97 @@ func (c *Cache) AcquireMore(ctx context.Context, keys []Key, src Source) []disk.
 
 // acquireFirst returns a Region of keys[0]. If that needs a download, the download
 // also covers the adjacent missing keys.
-func (c *Cache) acquireFirst(ctx context.Context, keys []Key, src Source, u fillPriority) (disk.Region, error) {
+func (c *Cache) acquireFirst(ctx context.Context, keys []Key, src Source, holdsRanges bool) (disk.Region, error) {
 	for attempt := 1; ; attempt++ {
-		e, err := c.pinAndStartLoading(keys, src, u)
-		if err != nil {
-			return disk.Region{}, err
-		}
-		if err = e.await(ctx, u); err == nil {
-			var r disk.Region
-			if r, err = c.open(e); err == nil {
-				return r, nil
-			}
-			c.counts.storageErrors.Add(1)
-			c.discard(e)
-		}
-		c.unpin(e)
-		again := errors.Is(err, errCachedFileDamaged) || errors.Is(err, ErrStorage) && attempt < openAttempts ||
-			errors.Is(err, errNoSpace) && u == priorityRequired
+		r, err := c.acquireOnce(ctx, keys, src, holdsRanges)
+		again := errors.Is(err, errCachedFileDamaged) ||
+			errors.Is(err, ErrStorage) && attempt < openAttempts ||
+			errors.Is(err, errNoSpace) && !holdsRanges // the download had no waiter when it gave up
 		if !again || ctx.Err() != nil {
-			return disk.Region{}, err
+			return r, err
 		}
 	}
 }
 
-// pinAndStartLoading pins the entry of keys[0] and starts loading it if needed.
-func (c *Cache) pinAndStartLoading(keys []Key, src Source, u fillPriority) (*entry, error) {
+func (c *Cache) acquireOnce(ctx context.Context, keys []Key, src Source, holdsRanges bool) (disk.Region, error) {
+	e, p, err := c.pinOrJoin(keys, src)
+	if p != nil {
+		e, err = c.await(ctx, p, holdsRanges)
+	}
+	if err != nil {
+		return disk.Region{}, err
+	}
+	if e.inMemory() {
+		return c.openMemory(e), nil
+	}
+	return c.openFile(e)
+}
+
+// pinOrJoin pins the entry of keys[0]. If the range is not ready, it counts the caller among the
+// range's waiters instead, and starts a download if there is none.
+func (c *Cache) pinOrJoin(keys []Key, src Source) (*entry, *pendingRange, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closed {
-		return nil, ErrClosed
+		return nil, nil, ErrClosed
 	}
-	e := c.entries[keys[0]]
+	e, p := c.findLocked(keys[0]), c.pending[keys[0]]
 	switch {
+	case p != nil:
+		c.counts.hits.Add(1)
+		chans.Signal(p.download.wanted)
 	case e == nil:
-		c.counts.misses.Add(1)
-		run := c.newAdjacentEntriesLocked(keys)
-		e = run[0]
-		c.fills.Go(func() { c.fill(run, src, u) })
-	case e.state == unverified:
-		c.counts.hits.Add(1)
-		c.removeEvictableLocked(e)
-		e.state, e.done, e.stalled = filling, make(chan struct{}), make(chan struct{})
-		c.fills.Go(func() { c.verify(e) })
-	default:
-		c.counts.hits.Add(1)
-		chans.Signal(e.wanted)
-	}
-	c.pinLocked(e)
-	return e, nil
-}
-
-// newAdjacentEntriesLocked creates entries for the leading keys that are adjacent and not cached.
-func (c *Cache) newAdjacentEntriesLocked(keys []Key) []*entry {
-	var run []*entry
-	for i, k := range keys {
-		if i > 0 && (k.Object != keys[0].Object || k.Position != keys[i-1].End() || c.entries[k] != nil) {
-			break
+		run := c.planDownloadLocked(keys)
+		if len(run) == 0 {
+			return nil, nil, ErrTooLarge
 		}
-		c.serial++
-		e := &entry{key: k, serial: c.serial, done: make(chan struct{}), stalled: make(chan struct{})}
-		c.entries[k] = e
-		run = append(run, e)
-	}
-	return run
-}
-
-// await waits until a pinned entry is downloaded. An optional read gives up if the download is waiting for cache space (C7).
-func (e *entry) await(ctx context.Context, u fillPriority) error {
-	stalled := e.stalled
-	if u == priorityRequired {
-		stalled = nil
-	}
-	select {
-	case <-e.done:
-		return e.err
+		c.counts.misses.Add(1)
+		c.jobs.Go(func() { c.downloadWithRetries(run, src) })
+		p = run[0]
+	case e.unverified:
+		c.counts.hits.Add(1)
+		p = c.startVerifyingLocked(e)
 	default:
+		c.counts.hits.Add(1)
+		c.noteRequestLocked(e)
+		e.addPins(1)
+		return e, nil, nil
 	}
-	select {
-	case <-e.done:
-		return e.err
-	case <-stalled:
-		return errNoSpace
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	p.waiters++
+	return nil, p, nil
 }
 
-// assumedPageCacheBytes is how many of the most recently downloaded bytes are assumed
-// to be in the page cache.
-const assumedPageCacheBytes = 256 << 20
-
-// open makes the Region of an entry that the caller has pinned; releasing the
-// Region gives the pin back.
-func (c *Cache) open(e *entry) (disk.Region, error) {
-	f, err := c.cfg.FS.OpenReadOnly(c.filePath(e))
-	if err != nil {
-		return disk.Region{}, storageError(err)
+// await returns the pinned entry of a range that the caller has joined. A caller that holds ranges gives up
+// if the download waits for readers to release memory (C7).
+func (c *Cache) await(ctx context.Context, p *pendingRange, holdsRanges bool) (*entry, error) {
+	var stalled <-chan struct{}
+	if holdsRanges {
+		stalled = p.download.stalled
+	}
+	var cause error
+	select {
+	case <-p.done:
+	case <-stalled:
+		cause = errNoSpace
+	case <-ctx.Done():
+		cause = ctx.Err()
 	}
 	c.mu.Lock()
-	c.setUnreadLocked(e, false)
-	resident := e.filledAt > 0 && c.filledBytes-e.filledAt < assumedPageCacheBytes
+	defer c.mu.Unlock()
+	// The range may have arrived after the wait ended. The caller then already owns a pin.
+	if p.entry != nil || p.err != nil {
+		return p.entry, p.err
+	}
+	p.waiters--
+	return nil, cause
+}
+
+// openMemory returns a Region of a pinned range in memory. Releasing the Region gives the pin back.
+func (c *Cache) openMemory(e *entry) disk.Region {
+	c.mu.Lock()
+	e.served = true
+	e.setUnread(false)
 	c.mu.Unlock()
-	h := disk.NewHandle(f, func(err error) {
-		if errors.Is(err, disk.ErrUnreadable) {
-			c.cfg.Logger.Warn("a cached range could not be read and is fetched again", "file", c.filePath(e))
-			c.discard(e)
-		}
-		c.unpin(e)
-	})
-	return disk.Region{Handle: h, Bytes: e.key.Bytes, Resident: resident}, nil
+	file := disk.MemoryFile("a remote range", e.buffer[:e.key.Bytes])
+	return disk.Region{Handle: disk.NewHandle(file, func(error) { c.unpin(e) }), Bytes: e.key.Bytes, Resident: true}
 }

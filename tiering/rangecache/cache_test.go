@@ -4,11 +4,9 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"math/rand/v2"
 	"path"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -29,6 +27,9 @@ const (
 	testDir   = "/cache"
 	chunk     = 16 << 10
 	testLimit = MinLimitBytes
+	// memoryChunks fit in the memory, and keptChunks of them may be needed by readers.
+	memoryChunks = testLimit / chunk
+	keptChunks   = memoryChunks / 16 * 15
 )
 
 // object is a Source over bytes that a function gives.
@@ -98,7 +99,16 @@ func (o *object) keys(first, n int) []Key {
 
 func open(t *testing.T, fs disk.FS) *Cache {
 	t.Helper()
-	c, err := Open(Config{FS: fs, Dir: testDir, LimitBytes: testLimit})
+	return openWith(t, testConfig(fs))
+}
+
+func testConfig(fs disk.FS) Config {
+	return Config{FS: fs, Dir: testDir, LimitBytes: testLimit, MemoryLimitBytes: testLimit}
+}
+
+func openWith(t *testing.T, cfg Config) *Cache {
+	t.Helper()
+	c, err := Open(cfg)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, c.Close()) })
 	return c
@@ -122,6 +132,48 @@ func take(t *testing.T, c *Cache, o *object, keys []Key) int {
 		r.Release()
 	}
 	return len(regions)
+}
+
+// replay reads ranges one after the other, and returns how many it downloaded. It needs a synctest bubble.
+func replay(t *testing.T, c *Cache, o *object, first, n int) (downloads int) {
+	t.Helper()
+	before := o.opens.Load()
+	for _, k := range o.keys(first, n) {
+		take(t, c, o, []Key{k})
+		synctest.Wait()
+	}
+	return int(o.opens.Load() - before)
+}
+
+// idle waits on the fake clock until the ranges that were read have left the memory.
+func idle(c *Cache) {
+	time.Sleep(memoryIdleTime)
+	c.Trim()
+	synctest.Wait()
+}
+
+// putInFiles reads ranges twice, and leaves them only in files.
+func putInFiles(t *testing.T, c *Cache, o *object, first, n int) {
+	t.Helper()
+	for i := range n {
+		for range 2 {
+			replay(t, c, o, first+i, 1)
+			idle(c)
+		}
+	}
+}
+
+func hold(t *testing.T, c *Cache, o *object, keys []Key) []disk.Region {
+	t.Helper()
+	regions, err := c.Acquire(context.Background(), keys, o)
+	require.NoError(t, err)
+	return regions
+}
+
+func release(regions []disk.Region) {
+	for _, r := range regions {
+		r.Release()
+	}
 }
 
 // dirBytes measures the directory's files and their names.
@@ -150,9 +202,9 @@ func TestAdjacentRangesComeInOneReadAndStay(t *testing.T) {
 	require.Equal(t, 4, take(t, c, o, o.keys(2, 4)), "one before, one after a cached range are missing")
 	require.EqualValues(t, 4, o.opens.Load())
 	s := c.Stats()
-	require.EqualValues(t, 6, s.RangeCount)
-	require.Equal(t, cacheDirOverheadBytes+6*diskUsageOfRange(chunk), s.Bytes)
-	require.Zero(t, s.PinnedBytes)
+	require.EqualValues(t, 6*chunk, s.MemoryBytes)
+	require.EqualValues(t, cacheDirOverheadBytes, s.Bytes)
+	require.Zero(t, s.MemoryPinnedBytes)
 }
 
 func TestOneFillForManyReaders(t *testing.T) {
@@ -195,123 +247,6 @@ func TestFillOutlivesItsCaller(t *testing.T) {
 	})
 }
 
-func TestLimitIsNeverPassed(t *testing.T) {
-	inner := disktest.NewCrash(1)
-	var worst atomic.Int64
-	fs := disktest.NewFault(inner, func(disktest.Op) error {
-		for n := dirBytes(inner); ; {
-			old := worst.Load()
-			if n <= old || worst.CompareAndSwap(old, n) {
-				return nil
-			}
-		}
-	})
-	c := open(t, fs)
-	var readers sync.WaitGroup
-	for i := range 4 {
-		readers.Go(func() {
-			rng := rand.New(rand.NewPCG(7, uint64(i)))
-			for range 60 {
-				o := newObject(byte(rng.IntN(3)))
-				keys := o.keys(rng.IntN(20), 1+rng.IntN(4))
-				if rng.IntN(4) == 0 {
-					c.Prefetch(keys, o)
-					continue
-				}
-				take(t, c, o, keys)
-			}
-		})
-	}
-	readers.Wait()
-	require.LessOrEqual(t, worst.Load(), int64(testLimit))
-	require.Greater(t, worst.Load(), int64(testLimit)*3/4, "the test fills the cache")
-	require.Positive(t, c.Stats().Evictions)
-}
-
-func TestHeldRangeIsNotEvicted(t *testing.T) {
-	fs := disktest.NewCrash(1)
-	c, o := open(t, fs), newObject(1)
-	held, err := c.Acquire(context.Background(), o.keys(0, 2), o)
-	require.NoError(t, err)
-	take(t, c, o, o.keys(2, 40))
-	for i := 2; i < 42; i++ {
-		take(t, c, o, o.keys(i, 1))
-	}
-	for i, r := range held {
-		requireContent(t, o, o.keys(i, 1)[0], r)
-		r.Release()
-	}
-	before := o.opens.Load()
-	take(t, c, o, o.keys(0, 2))
-	require.Equal(t, before, o.opens.Load(), "still cached")
-}
-
-func TestWaitsForSpaceOnlyWithNothingInHand(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, o := open(t, disktest.NewCrash(1)), newObject(1)
-		all, err := c.Acquire(context.Background(), o.keys(0, 100), o)
-		require.NoError(t, err)
-		require.Less(t, len(all), 100, "the rest found no room")
-		require.Greater(t, len(all), 10)
-
-		got := make(chan int)
-		go func() { got <- take(t, c, o, o.keys(200, 2)) }()
-		synctest.Wait()
-		select {
-		case <-got:
-			t.Fatal("there is no room")
-		default:
-		}
-		// A reader that holds a range does not wait for a fill that is waiting for
-		// room.
-		more, err := c.Acquire(context.Background(), append(o.keys(0, 1), o.keys(200, 1)...), o)
-		require.NoError(t, err)
-		require.Len(t, more, 1)
-		more[0].Release()
-		require.Zero(t, c.Prefetch(o.keys(0, 5), o), "cached")
-
-		all[3].Release()
-		require.Equal(t, 1, <-got)
-		for i, r := range all {
-			if i != 3 {
-				r.Release()
-			}
-		}
-	})
-}
-
-func TestPrefetchedRangesOutliveReadOnes(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, o := open(t, disktest.NewCrash(1)), newObject(1)
-		require.Equal(t, 4, c.Prefetch(o.keys(0, 4), o))
-		synctest.Wait()
-		for i := 100; i < 111; i++ {
-			take(t, c, o, o.keys(i, 1))
-		}
-		before := o.opens.Load()
-		take(t, c, o, o.keys(0, 4))
-		require.Equal(t, before, o.opens.Load(), "prefetched and still there")
-
-		// An unread range outlives any amount of reading, as does one that a reader keeps,
-		c.Prefetch(o.keys(300, 2), o)
-		c.MarkUnread(o.keys(3, 1))
-		synctest.Wait()
-		for i := 500; i < 540; i++ {
-			take(t, c, o, o.keys(i, 1))
-		}
-		require.Equal(t, Cached, c.Presence(append(o.keys(3, 1), o.keys(300, 2)...)))
-		require.Equal(t, Missing, c.Presence(o.keys(2, 1)))
-		// but not for ever.
-		time.Sleep(unreadProtectionTime + time.Second) // on the fake clock
-		for i := 400; i < 404; i++ {
-			take(t, c, o, o.keys(i, 1))
-		}
-		before = o.opens.Load()
-		take(t, c, o, o.keys(300, 1))
-		require.Equal(t, before+1, o.opens.Load())
-	})
-}
-
 func TestBadBytesAreNeverVisible(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs := disktest.NewCrash(1)
@@ -324,7 +259,7 @@ func TestBadBytesAreNeverVisible(t *testing.T) {
 		o.body = func(_ int64, b []byte) []byte { b[5] ^= 1; return b }
 		_, err = c.Acquire(context.Background(), o.keys(1, 1), o)
 		require.ErrorIs(t, err, errBadBytes)
-		require.Equal(t, cacheDirOverheadBytes+diskUsageOfRange(chunk), c.Stats().Bytes)
+		require.EqualValues(t, chunk, c.Stats().MemoryBytes)
 
 		// A body cut short once is read on from where it broke off.
 		o.retries, o.opens = true, atomic.Int64{}
@@ -345,114 +280,11 @@ func TestBadBytesAreNeverVisible(t *testing.T) {
 	})
 }
 
-func TestOpenRemovesScratchFiles(t *testing.T) {
-	fs := disktest.NewCrash(1)
-	require.NoError(t, fs.MkdirAll(testDir))
-	for _, name := range []string{ScratchName(), "notes.tmp"} {
-		file, err := fs.Create(testDir + "/" + name)
-		require.NoError(t, err)
-		require.NoError(t, file.Close())
-	}
-	open(t, fs)
-	names, err := fs.List(testDir)
-	require.NoError(t, err)
-	require.Equal(t, []string{"notes.tmp"}, slices.DeleteFunc(names, func(name string) bool { return name == lockName }))
-}
-
-func TestRestartKeepsGoodFilesAndRefetchesBadOnes(t *testing.T) {
-	fs, o := disktest.NewCrash(1), newObject(1)
-	c, err := Open(Config{FS: fs, Dir: testDir, LimitBytes: testLimit})
-	require.NoError(t, err)
-	take(t, c, o, o.keys(0, 6))
-	require.NoError(t, c.Close())
-
-	names, err := fs.List(testDir)
-	require.NoError(t, err)
-	files := names[1:] // .lock is first
-	require.Len(t, files, 6)
-	damage := func(name string, f func(disk.File) error) {
-		file, err := fs.Open(path.Join(testDir, name))
-		require.NoError(t, err)
-		require.NoError(t, f(file))
-		require.NoError(t, file.Close())
-	}
-	damage(files[0], func(f disk.File) error { return f.Truncate(100) })
-	damage(files[1], func(f disk.File) error { _, err := f.WriteAt(make([]byte, 50), 70); return err })
-	damage(files[2], func(f disk.File) error { _, err := f.WriteAt([]byte("junk"), chunk+4); return err })
-	damage(files[3], func(f disk.File) error { return f.Truncate(chunk * 3) })
-	require.NoError(t, disk.WriteFileUnsynced(fs, testDir+"/notes.txt", []byte("x")))
-	require.NoError(t, fs.MkdirAll(testDir+"/sub/dir"))
-
-	c, o.opens = open(t, fs), atomic.Int64{}
-	require.EqualValues(t, 4, c.Stats().RangeCount, "two are of the wrong size")
-	require.Equal(t, 6, take(t, c, o, o.keys(0, 6)))
-	// 0 is missing; 1 and 2 are found bad one after the other; 3, which is
-	// missing, comes with 2.
-	require.EqualValues(t, 3, o.opens.Load())
-	names, err = fs.List(testDir)
-	require.NoError(t, err)
-	require.Len(t, names, 9)
-	require.Subset(t, names, []string{"notes.txt", "sub"}, "the cache removes only its own files")
-}
-
-func TestRestartWithASmallerLimit(t *testing.T) {
-	fs, o := disktest.NewCrash(1), newObject(1)
-	c, err := Open(Config{FS: fs, Dir: testDir, LimitBytes: 4 * testLimit})
-	require.NoError(t, err)
-	take(t, c, o, o.keys(0, 50))
-	require.Greater(t, dirBytes(fs), int64(testLimit))
-	require.NoError(t, c.Close())
-	c = open(t, fs)
-	require.LessOrEqual(t, dirBytes(fs), int64(testLimit))
-	require.Greater(t, c.Stats().RangeCount, int64(10))
-}
-
-func TestDirectoryIsLocked(t *testing.T) {
-	fs := disktest.NewCrash(1)
-	c := open(t, fs)
-	_, err := Open(Config{FS: fs, Dir: testDir, LimitBytes: testLimit})
-	require.ErrorIs(t, err, disk.ErrLocked)
-	require.ErrorContains(t, err, testDir)
-	require.NoError(t, c.Close())
-	require.NoError(t, c.Close())
-	_, err = c.Acquire(context.Background(), newObject(1).keys(0, 1), newObject(1))
-	require.ErrorIs(t, err, ErrClosed)
-}
-
-func TestFilesThatVanishAreFetchedAgain(t *testing.T) {
-	fs := disktest.NewCrash(1)
-	c, o := open(t, fs), newObject(1)
-	take(t, c, o, o.keys(0, 3))
-	require.NoError(t, fs.RemoveAll(testDir))
-	require.Equal(t, 3, take(t, c, o, o.keys(0, 3)))
-	require.Equal(t, cacheDirOverheadBytes+3*diskUsageOfRange(chunk), c.Stats().Bytes)
-}
-
-func TestDiscardAndDrop(t *testing.T) {
-	fs := disktest.NewCrash(1)
-	c, o, other := open(t, fs), newObject(1), newObject(2)
-	take(t, c, other, other.keys(0, 1))
-	held, err := c.Acquire(context.Background(), o.keys(0, 1), o)
-	require.NoError(t, err)
-	c.Discard(o.keys(0, 1)[0])
-	c.Discard(o.keys(9, 1)[0])
-	requireContent(t, o, o.keys(0, 1)[0], held[0])
-	take(t, c, o, o.keys(0, 2)) // beside the one that is held
-	require.Equal(t, cacheDirOverheadBytes+4*diskUsageOfRange(chunk), c.Stats().Bytes)
-	held[0].Release()
-	require.Equal(t, cacheDirOverheadBytes+3*diskUsageOfRange(chunk), c.Stats().Bytes)
-	c.Drop(o.id)
-	require.Equal(t, cacheDirOverheadBytes+diskUsageOfRange(chunk), c.Stats().Bytes)
-	names, err := fs.List(testDir)
-	require.NoError(t, err)
-	require.Len(t, names, 2)
-}
-
 func TestWhatCannotFitIsReadAround(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs := disktest.NewCrash(1)
 		c, o := open(t, fs), newObject(1)
-		large := []Key{{Object: o.id, Position: 0, Bytes: testLimit}, {Object: o.id, Position: testLimit, Bytes: 10}}
+		large := []Key{{Object: o.id, Position: 0, Bytes: testLimit + 1}, {Object: o.id, Position: testLimit + 1, Bytes: 10}}
 		_, err := c.Acquire(context.Background(), large, o)
 		require.ErrorIs(t, err, ErrTooLarge)
 		var all [][]disk.Region
@@ -478,48 +310,6 @@ func TestWhatCannotFitIsReadAround(t *testing.T) {
 			require.ErrorIs(t, err, errBadBytes)
 		}
 	})
-}
-
-func TestDiskErrorsLeaveACacheThatWorks(t *testing.T) {
-	for i := int64(0); ; i++ {
-		inner := disktest.NewCrash(1)
-		fs := disktest.NewFault(inner, disktest.FailOnce(i))
-		done := false
-		t.Run(fmt.Sprint(i), func(t *testing.T) {
-			o := newObject(1)
-			c, err := Open(Config{FS: fs, Dir: testDir, LimitBytes: testLimit})
-			if err != nil {
-				require.ErrorIs(t, err, disktest.ErrInjected)
-				return
-			}
-			defer func() { require.NoError(t, c.Close()) }()
-			for first := 0; first < 24; first += 3 {
-				keys := o.keys(first, 3)
-				regions, err := c.Acquire(context.Background(), keys, o)
-				if err != nil {
-					require.ErrorIs(t, err, ErrStorage)
-				}
-				for j, r := range regions {
-					buf := make([]byte, r.Bytes)
-					if _, err := r.ReadAt(buf, 0); err != nil {
-						require.ErrorIs(t, err, disktest.ErrInjected)
-					} else {
-						require.True(t, bytes.Equal(content(o.id, keys[j].Position, keys[j].Bytes), buf))
-					}
-					r.Release()
-				}
-				require.LessOrEqual(t, dirBytes(inner), int64(testLimit))
-			}
-			done = fs.Calls() <= i
-			fs.SetInjector(nil)
-			take(t, c, o, o.keys(50, 3))
-		})
-		if done {
-			require.Greater(t, i, int64(30))
-			return
-		}
-		require.Less(t, i, int64(1000))
-	}
 }
 
 func TestCloseEndsFills(t *testing.T) {

@@ -1,40 +1,41 @@
-// Package rangecache is a bounded cache of byte ranges of remote objects, each
-// range in a file of its own, so that cold reads too are sent with sendfile.
+// Package rangecache keeps byte ranges of remote objects on two bounded levels. Every
+// range is downloaded into memory, and most are served from there and forgotten, so a
+// replay does not write to the disk. A range gets a file if it is asked for again, or if
+// memory is full of ranges that readers still need.
 //
-// Owns: the cache directory, its lock, its chunk files (FORMAT.md), the space
-// that they may take, and the fills that bring ranges in. May not touch: object
-// stores (ranges come through a Source), catalogs, record batches.
+// Owns: the memory of the ranges, the cache directory, its lock, its chunk files
+// (FORMAT.md), and the downloads that bring ranges in. May not touch: object stores
+// (ranges come through a Source), catalogs, record batches.
 //
 // Invariants:
 //
-//   - C1 The ranges never take more than LimitBytes, not even for a moment:
+//   - C1 The files never take more than LimitBytes, not even for a moment:
 //     space is reserved before a file is made and given back after the file is
 //     gone. Each file is charged whole disk blocks and a directory entry.
 //   - C2 A range is visible only when all its bytes are there and its Source
 //     has accepted them.
-//   - C3 A range with an unreleased Region is never evicted: its bytes would stay
-//     on the disk until the Region is released anyway.
-//   - C4 At most one fill downloads a range at a time. Other readers wait for
-//     that fill.
-//   - C5 A fill outlives its caller's context, so the caller's next attempt finds
+//   - C3 A range with an unreleased Region is never evicted, and its memory is never reused.
+//   - C4 At most one download brings a range in at a time. Other readers wait for it.
+//   - C5 A download outlives its caller's context, so the caller's next attempt finds
 //     the range.
 //   - C6 A file from before a restart is used only after its checksum was
 //     verified. Damaged and short ranges are removed, and so are files with a
 //     ScratchName. Other files never are.
-//   - C7 No reader waits for space while holding a range, and a prefetch never
-//     waits at all.
-//   - C8 A fill starts only if it leaves more than ReservedBytes free on the
-//     disk. Otherwise a reader's fill first evicts a few older ranges. If that is
-//     not enough, the read bypasses the cache.
+//   - C7 No reader waits for another reader to release memory while it holds a range.
+//   - C8 A file is written only if it leaves more than ReservedBytes free on the
+//     disk. Older files are evicted for that. A full or failed disk fails no read.
 //   - C9 Ranges that were read are evicted before unread ones, so that read-ahead is not
-//     wasted. An unread range goes first only after two minutes, or while unread ranges
-//     fill three quarters of the cache.
+//     wasted.
+//   - C10 The ranges in memory, those being downloaded included, never take more than
+//     MemoryLimitBytes. Only Bypass takes other memory. Trim frees idle ranges.
+//   - C11 A download takes memory for one range at a time, and only while its Source
+//     delivers. So a download that waits for memory never holds any.
 //
-// Goroutines: one per fill, queued or running; Close cancels them and waits.
+// Goroutines: one per download, queued or running, and one per file that is being written
+// or verified. Close cancels them and waits.
 //
 // Lock order: one mutex, never held over I/O.
 //
-// Errors: ErrTooLarge (the range can never fit: read it without the cache),
-// ErrStorage (the cache's own disk failed or has no room, wrapped), ErrClosed, the Source's
-// errors, and the context's.
+// Errors: ErrTooLarge (the range can never fit: read it with Bypass), ErrStorage (a file
+// of the cache cannot be read, wrapped), ErrClosed, the Source's errors, and the context's.
 package rangecache

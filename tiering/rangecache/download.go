@@ -3,100 +3,119 @@ package rangecache
 import (
 	"context"
 	"errors"
-	"fmt"
-	"hash/crc32"
 	"io"
 	"math/rand/v2"
-	"os"
 
 	"strandline/internal/backoff"
 	"strandline/internal/chans"
-	"strandline/internal/disk"
 )
 
-func storageError(err error) error { return fmt.Errorf("%w: %w", ErrStorage, err) }
-
-// fill downloads adjacent ranges into the cache. The first range gets space with
-// priority u, and the others only if there is room at once.
-func (c *Cache) fill(run []*entry, src Source, u fillPriority) {
-	ctx, cancel := context.WithTimeout(c.ctx, c.cfg.FillTimeout)
-	defer cancel()
-	stalled := false
-	stall := func() {
-		if !stalled {
-			stalled = true
-			for _, e := range run {
-				close(e.stalled)
-			}
-		}
-	}
-	reserved := 0
-	for _, e := range run {
-		err := c.reserve(ctx, e, u, stall)
-		if err != nil {
-			c.failDownload(run[reserved:], err, 0)
-			break
-		}
-		reserved++
-		u = min(u, priorityOptional)
-	}
-	c.downloadRangesWithRetry(ctx, run[:reserved], src)
+// download brings adjacent ranges in with one request. Cache.mu guards isStalled.
+type download struct {
+	// wanted is signalled when a reader needs one of the ranges, so that a queued prefetch starts at once.
+	wanted chan struct{}
+	// stalled is closed when the download starts to wait for readers to release memory (C7).
+	stalled   chan struct{}
+	isStalled bool
 }
 
-// downloadRangesWithRetry downloads adjacent ranges whose space is reserved. After a failure it
-// resumes at the first incomplete range.
-func (c *Cache) downloadRangesWithRetry(ctx context.Context, run []*entry, src Source) {
-	for failures := 0; len(run) > 0; {
-		n, err := c.downloadRangesOnce(ctx, run, src)
-		run = run[n:]
-		if err == nil {
-			continue
+func newDownload() *download {
+	return &download{wanted: make(chan struct{}, 1), stalled: make(chan struct{})}
+}
+
+func (d *download) markStalledLocked() {
+	if !d.isStalled {
+		d.isStalled = true
+		close(d.stalled)
+	}
+}
+
+// pendingRange is a range on its way into the cache. Cache.mu guards its fields until done is closed.
+type pendingRange struct {
+	key      Key
+	download *download
+	// waiters counts the readers that wait. Each gets a pin of entry, so the range cannot be evicted before they wake.
+	waiters int
+	// Either entry or err is set before done is closed.
+	entry *entry
+	err   error
+	done  chan struct{}
+}
+
+func (c *Cache) addPendingLocked(k Key, d *download) *pendingRange {
+	p := &pendingRange{key: k, download: d, done: make(chan struct{})}
+	c.pending[k] = p
+	return p
+}
+
+// planDownloadLocked marks the leading keys as pending, as far as they are adjacent, missing and not too large.
+func (c *Cache) planDownloadLocked(keys []Key) []*pendingRange {
+	var run []*pendingRange
+	d := newDownload()
+	for i, k := range keys {
+		if i > 0 && (k.Object != keys[0].Object || k.Position != keys[i-1].End()) {
+			break
 		}
+		if c.presenceLocked(k) != Missing || memoryUsageOfRange(k.Bytes) > c.cfg.MemoryLimitBytes {
+			break
+		}
+		run = append(run, c.addPendingLocked(k, d))
+	}
+	return run
+}
+
+// downloadWithRetries downloads adjacent ranges. After a failure it resumes at the first incomplete range.
+func (c *Cache) downloadWithRetries(run []*pendingRange, src Source) {
+	ctx, cancel := context.WithTimeout(c.ctx, c.cfg.FillTimeout)
+	defer cancel()
+	for failures := 0; ; {
+		n, err := c.downloadOnce(ctx, run, src)
+		if err == nil {
+			return
+		}
+		run = run[n:]
 		if n > 0 {
 			failures = 0
 		}
 		failures++
-		if failures >= c.cfg.FillAttempts || errors.Is(err, ErrStorage) || !src.Retriable(err) {
-			c.failDownload(run, err, len(run))
-			return
+		if failures < c.cfg.FillAttempts && !errors.Is(err, errNoSpace) && src.Retriable(err) {
+			pause := backoff.Pause(failures-1, c.cfg.RetryBackoff, 2*c.cfg.FillTimeout)
+			if chans.Sleep(ctx, pause/2+rand.N(pause)) {
+				continue
+			}
 		}
-		pause := backoff.Pause(failures-1, c.cfg.RetryBackoff, 2*c.cfg.FillTimeout)
-		if !chans.Sleep(ctx, pause/2+rand.N(pause)) {
-			c.failDownload(run, err, len(run))
-			return
+		if !errors.Is(err, errNoSpace) {
+			c.counts.fillErrors.Add(1)
 		}
+		c.fail(run, err)
+		return
 	}
 }
 
-// downloadRangesOnce reads ranges with one call to the source and returns how many it
-// completed.
-func (c *Cache) downloadRangesOnce(ctx context.Context, run []*entry, src Source) (n int, err error) {
-	body, err := src.Open(ctx, run[0].key.Position, run[len(run)-1].key.End()-run[0].key.Position)
+// downloadOnce reads ranges with one call to the source and returns how many it completed.
+func (c *Cache) downloadOnce(ctx context.Context, run []*pendingRange, src Source) (n int, err error) {
+	// The source is opened before any memory is taken (C11). Open may wait for its turn at the store, and
+	// may itself need memory for the object's index.
+	start, end := run[0].key.Position, run[len(run)-1].key.End()
+	body, err := src.Open(ctx, start, end-start)
 	if err != nil {
 		return 0, err
 	}
 	defer func() { _ = body.Close() }()
-	buf := c.buffer(run[0].key.Bytes)
-	defer func() { c.buffers.Put(&buf) }()
-	for _, e := range run {
-		if int64(cap(buf)) < e.key.Bytes {
-			buf = make([]byte, e.key.Bytes)
-		}
-		data := buf[:e.key.Bytes]
-		if err := readChunk(body, data, e.key.Position, src); err != nil {
-			return n, err
-		}
-		err := c.write(e, data)
-		if disk.IsNoSpace(err) && c.evictOnFullDisk(e) {
-			err = c.write(e, data)
-		}
+	for i, p := range run {
+		buffer, err := c.takeBuffer(ctx, p)
 		if err != nil {
-			return n, storageError(err)
+			return i, err
 		}
-		c.markEntryReady(e)
-		n++
+		if err := readChunk(body, buffer[:p.key.Bytes], p.key.Position, src); err != nil {
+			c.mu.Lock()
+			c.returnBufferLocked(buffer)
+			c.mu.Unlock()
+			return i, err
+		}
+		c.place(p, buffer)
 	}
-	return n, nil
+	return len(run), nil
 }
 
 func readChunk(body io.Reader, data []byte, position int64, src Source) error {
@@ -109,126 +128,46 @@ func readChunk(body io.Reader, data []byte, position int64, src Source) error {
 	return src.Check(position, data)
 }
 
-func (c *Cache) buffer(bytes int64) []byte {
-	if b, ok := c.buffers.Get().(*[]byte); ok && int64(cap(*b)) >= bytes {
-		return *b
-	}
-	return make([]byte, bytes)
-}
-
-// write creates an entry's cache file. On failure it removes the partial file.
-func (c *Cache) write(e *entry, data []byte) error {
-	name := c.filePath(e)
-	f, err := c.cfg.FS.Create(name)
-	if errors.Is(err, os.ErrNotExist) { // the directory was removed
-		if err = c.cfg.FS.MkdirAll(c.cfg.Dir); err == nil {
-			f, err = c.cfg.FS.Create(name)
-		}
-	}
-	if err != nil {
-		return err
-	}
-	trailer := encodeTrailer(e.key, crc32.Checksum(data, castagnoli))
-	_, err = f.WriteV([][]byte{data, trailer}, 0)
-	if err = errors.Join(err, f.Close()); err != nil {
-		return errors.Join(err, c.cfg.FS.Remove(name))
-	}
-	return nil
-}
-
-// verify checks the checksum of a range that was cached before a restart.
-func (c *Cache) verify(e *entry) {
-	err := verifyFile(c.cfg.FS, c.filePath(e), e.key)
-	if err == nil {
-		c.markEntryReady(e)
-		return
-	}
-	c.cfg.Logger.Warn("a cached range is damaged and is fetched again", "file", c.filePath(e), "error", err)
+// place keeps a downloaded range in memory. If memory is full of ranges that readers need, the range
+// overflows to a file. If the disk does not take it either, it stays in memory at the cost of later downloads.
+func (c *Cache) place(p *pendingRange, buffer []byte) {
 	c.mu.Lock()
-	delete(c.entries, e.key)
-	e.state, e.err = failed, errCachedFileDamaged
-	c.mu.Unlock()
-	c.removeFile(e)
-	close(e.done)
+	defer c.mu.Unlock()
+	if !c.mayStayInMemoryLocked(int64(len(buffer))) {
+		c.mu.Unlock()
+		file, err := c.writeFile(p.key, buffer[:p.key.Bytes])
+		c.mu.Lock()
+		if err == nil {
+			c.counts.overflows.Add(1)
+			c.returnBufferLocked(buffer)
+			file.unread = true
+			c.files.add(file)
+			c.completeLocked(p, file)
+			return
+		}
+	}
+	e := c.keepInMemoryLocked(p.key, buffer)
+	c.completeLocked(p, e)
+	if c.history.forget(p.key) {
+		c.copyToFileLocked(e)
+	}
 }
 
-func (c *Cache) markEntryReady(e *entry) {
-	c.counts.filled.Add(e.key.Bytes)
+// completeLocked hands an entry to the readers that wait for it.
+func (c *Cache) completeLocked(p *pendingRange, e *entry) {
+	delete(c.pending, p.key)
+	e.addPins(p.waiters)
+	p.entry = e
+	close(p.done)
+}
+
+// fail ends the wait for ranges with an error.
+func (c *Cache) fail(run []*pendingRange, err error) {
 	c.mu.Lock()
-	e.state = ready
-	c.markWrittenLocked(e)
-	c.filledBytes += e.key.Bytes
-	e.filledAt = c.filledBytes
-	if e.pins == 0 {
-		c.addEvictableLocked(e)
+	defer c.mu.Unlock()
+	for _, p := range run {
+		delete(c.pending, p.key)
+		p.err = err
+		close(p.done)
 	}
-	c.mu.Unlock()
-	close(e.done)
-}
-
-// failDownload ends the download of the entries in run with err. It releases the cache space of run[:reserved].
-func (c *Cache) failDownload(run []*entry, err error, reserved int) {
-	if !errors.Is(err, errNoSpace) && !errors.Is(err, errDiskReserveReached) {
-		c.counts.fillErrors.Add(1)
-	}
-	c.mu.Lock()
-	for i, e := range run {
-		delete(c.entries, e.key)
-		c.setUnreadLocked(e, false)
-		c.markWrittenLocked(e)
-		e.state, e.err = failed, err
-		if i < reserved {
-			c.charged -= diskUsageOfRange(e.key.Bytes)
-		}
-	}
-	c.wakeSpaceWaitersLocked()
-	c.mu.Unlock()
-	for _, e := range run {
-		close(e.done)
-	}
-}
-
-// concurrentBypassReadsMax bounds the concurrent reads that bypass the cache, and so their memory.
-const concurrentBypassReadsMax = 2
-
-// Bypass reads and checks adjacent ranges of one object in memory, and returns a
-// Region for each key. It serves ranges that are too large for the cache, or a cache
-// whose disk has failed. It waits while the Regions of concurrentBypassReadsMax calls are in use.
-func (c *Cache) Bypass(ctx context.Context, keys []Key, src Source) ([]disk.Region, error) {
-	select {
-	case c.bypassSlots <- struct{}{}:
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
-	c.counts.bypasses.Add(1)
-	regions, err := c.readUncached(ctx, keys, src)
-	if err != nil {
-		<-c.bypassSlots
-	}
-	return regions, err
-}
-
-func (c *Cache) readUncached(ctx context.Context, keys []Key, src Source) ([]disk.Region, error) {
-	body, err := src.Open(ctx, keys[0].Position, keys[len(keys)-1].End()-keys[0].Position)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = body.Close() }()
-	data := make([][]byte, len(keys))
-	for i, k := range keys {
-		data[i] = make([]byte, k.Bytes)
-		if err := readChunk(body, data[i], k.Position, src); err != nil {
-			return nil, err
-		}
-	}
-	regions := make([]disk.Region, len(keys))
-	used := newCountdown(len(keys), func() { <-c.bypassSlots })
-	for i, d := range data {
-		regions[i] = disk.Region{
-			Handle:   disk.NewHandle(disk.MemoryFile(keys[i].String(), d), func(error) { used.done() }),
-			Bytes:    int64(len(d)),
-			Resident: true,
-		}
-	}
-	return regions, nil
 }

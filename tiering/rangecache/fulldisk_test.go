@@ -1,7 +1,6 @@
 package rangecache
 
 import (
-	"context"
 	"fmt"
 	"strings"
 	"sync/atomic"
@@ -15,50 +14,48 @@ import (
 	"strandline/internal/disk/disktest"
 )
 
-// TestFullDisk: where the disk has no room although the cache is within its
-// limit, older ranges make some; where there are none, the reader is told that
-// it is the cache's disk, and reads around it.
+// TestFullDisk: if the disk has no room although the cache is within its
+// limit, older files make some. If that does not help, readers are served from memory.
 func TestFullDisk(t *testing.T) {
-	fault := disktest.NewFault(disktest.NewCrash(1), nil)
-	c, o := open(t, fault), newObject(1)
-	require.Equal(t, 8, take(t, c, o, o.keys(0, 8)))
-	used := c.Stats().Bytes
+	synctest.Test(t, func(t *testing.T) {
+		fault := disktest.NewFault(disktest.NewCrash(1), nil)
+		c, o := open(t, fault), newObject(1)
+		putInFiles(t, c, o, 0, 8)
 
-	var room atomic.Int64    // files that fit
-	var refused atomic.Value // the file that did not
-	refused.Store("")
-	fault.SetInjector(func(op disktest.Op) error {
-		switch {
-		case strings.HasSuffix(op.Name, lockName):
-		case op.Kind == disktest.OpRemove && op.Name != refused.Load():
-			room.Add(1)
-		case op.Kind == disktest.OpWriteV && room.Add(-1) < 0:
-			room.Add(1)
-			refused.Store(op.Name)
-			return fmt.Errorf("%w: %w", disktest.ErrTorn, syscall.ENOSPC)
+		var room atomic.Int64    // files that fit
+		var refused atomic.Value // the file that did not
+		refused.Store("")
+		fault.SetInjector(func(op disktest.Op) error {
+			switch {
+			case strings.HasSuffix(op.Name, lockName):
+			case op.Kind == disktest.OpRemove && op.Name != refused.Load():
+				room.Add(1)
+			case op.Kind == disktest.OpWriteV && room.Add(-1) < 0:
+				room.Add(1)
+				refused.Store(op.Name)
+				return fmt.Errorf("%w: %w", disktest.ErrTorn, syscall.ENOSPC)
+			}
+			return nil
+		})
+		for i := range 20 {
+			putInFiles(t, c, o, 100+i, 1)
+			require.Equal(t, InFile, c.Presence(o.keys(100+i, 1)), "an older range went")
+			require.LessOrEqual(t, fileCount(c), 8)
 		}
-		return nil
-	})
-	for i := range 20 {
-		require.Equal(t, 1, take(t, c, o, o.keys(100+i, 1)), "an older range went")
-		require.LessOrEqual(t, c.Stats().Bytes, used)
-	}
 
-	fault.SetInjector(func(op disktest.Op) error {
-		if op.Kind == disktest.OpWriteV || op.Kind == disktest.OpCreate {
-			return syscall.ENOSPC
-		}
-		return nil
-	})
-	_, err := c.Acquire(context.Background(), o.keys(200, 1), o)
-	require.ErrorIs(t, err, ErrStorage)
-	regions, err := c.Bypass(context.Background(), o.keys(200, 1), o)
-	require.NoError(t, err)
-	requireContent(t, o, o.keys(200, 1)[0], regions[0])
-	regions[0].Release()
+		fault.SetInjector(func(op disktest.Op) error {
+			if op.Kind == disktest.OpWriteV || op.Kind == disktest.OpCreate {
+				return syscall.ENOSPC
+			}
+			return nil
+		})
+		putInFiles(t, c, o, 200, 1)
+		require.Equal(t, Missing, c.Presence(o.keys(200, 1)))
 
-	fault.SetInjector(nil)
-	require.Equal(t, 1, take(t, c, o, o.keys(200, 1)), "there is room again")
+		fault.SetInjector(nil)
+		putInFiles(t, c, o, 200, 1)
+		require.Equal(t, InFile, c.Presence(o.keys(200, 1)), "there is room again")
+	})
 }
 
 // sharedDisk is a file system with a bound, of which others take a part.
@@ -88,40 +85,26 @@ func TestReservedSpace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const reserved = 10 * chunk
 		fs := &sharedDisk{FS: disktest.NewCrash(1), total: reserved + 8*chunk}
-		c, err := Open(Config{FS: fs, Dir: testDir, LimitBytes: testLimit, ReservedBytes: reserved})
-		require.NoError(t, err)
-		defer func() { require.NoError(t, c.Close()) }()
-		o := newObject(1)
-		free := func() int64 {
+		cfg := testConfig(fs)
+		cfg.ReservedBytes = reserved
+		c, o := openWith(t, cfg), newObject(1)
+		for i := range 40 { // within the limit of the cache, not of the disk
+			putInFiles(t, c, o, i, 1)
 			usage, err := fs.Usage(testDir)
 			require.NoError(t, err)
-			return usage.FreeBytes
+			require.GreaterOrEqual(t, usage.FreeBytes, int64(reserved))
 		}
-		for i := range 40 { // within the limit of the cache, not of the disk
-			require.Equal(t, 1, take(t, c, o, o.keys(i, 1)))
-			require.GreaterOrEqual(t, free(), int64(reserved))
-		}
-		require.Greater(t, c.Stats().RangeCount, int64(1), "what there is room for stays")
-		require.Less(t, take(t, c, o, o.keys(100, 12)), 12, "what can be done without is")
-		require.GreaterOrEqual(t, free(), int64(reserved))
-		held := c.Stats().RangeCount
-		c.Prefetch(o.keys(200, 20), o)
-		synctest.Wait()
-		require.Equal(t, held, c.Stats().RangeCount, "nothing is evicted ahead of a reader")
+		require.Greater(t, fileCount(c), 1, "what there is room for stays")
 
-		fs.others.Store(8 * chunk)
-		for i := 0; c.Stats().Bytes > cacheDirOverheadBytes; i++ {
-			require.Less(t, i, 10, "it gives way")
-			_, err := c.Acquire(context.Background(), o.keys(300+i, 1), o)
-			require.ErrorIs(t, err, ErrStorage)
-		}
-		regions, err := c.Bypass(context.Background(), o.keys(300, 1), o)
-		require.NoError(t, err)
-		requireContent(t, o, o.keys(300, 1)[0], regions[0])
-		regions[0].Release()
+		fs.others.Store(9 * chunk)
+		c.Trim()
+		require.Zero(t, fileCount(c), "it gives way without a reader")
+		putInFiles(t, c, o, 300, 1)
+		require.Zero(t, fileCount(c))
 
 		fs.others.Store(0)
-		require.Equal(t, 1, take(t, c, o, o.keys(300, 1)))
-		require.Zero(t, c.Stats().FillErrors)
+		putInFiles(t, c, o, 300, 1)
+		require.Equal(t, 1, fileCount(c))
+		require.Zero(t, c.counts.fillErrors.Load())
 	})
 }

@@ -9,42 +9,33 @@ import (
 type counters struct {
 	hits, misses, evictions, full atomic.Int64
 	fillErrors, storageErrors     atomic.Int64
-	bypasses                      atomic.Int64
-	filled                        atomic.Int64
+	bypasses, overflows           atomic.Int64
+	writtenBytes                  atomic.Int64
 }
 
-// Stats is a snapshot of the cache's counters and sizes.
+// Stats is a snapshot of the cache's sizes.
 type Stats struct {
 	Bytes       int64 // disk space that counts against the limit
 	LimitBytes  int64
 	PinnedBytes int64 // the part of Bytes that cannot be evicted now
-	RangeCount  int64
-	Hits        int64 // ranges asked for and found
-	Misses      int64 // ranges asked for and downloaded
-	Evictions   int64
-	// FullCount is how often a range found no room at once.
-	FullCount     int64
-	FillErrors    int64
-	StorageErrors int64
-	FilledBytes   int64
+	// The same three figures for the ranges in memory.
+	MemoryBytes       int64
+	MemoryLimitBytes  int64
+	MemoryPinnedBytes int64
 }
 
-// Stats returns the cache's current counters and sizes.
+// Stats returns the cache's current sizes.
 func (c *Cache) Stats() Stats {
-	s := Stats{
-		LimitBytes:    c.cfg.LimitBytes,
-		Hits:          c.counts.hits.Load(),
-		Misses:        c.counts.misses.Load(),
-		Evictions:     c.counts.evictions.Load(),
-		FullCount:     c.counts.full.Load(),
-		FillErrors:    c.counts.fillErrors.Load(),
-		StorageErrors: c.counts.storageErrors.Load(),
-		FilledBytes:   c.counts.filled.Load(),
-	}
 	c.mu.Lock()
-	s.Bytes, s.PinnedBytes, s.RangeCount = c.charged, c.pinned, int64(len(c.entries))
-	c.mu.Unlock()
-	return s
+	defer c.mu.Unlock()
+	return Stats{
+		Bytes:             c.files.charged,
+		LimitBytes:        c.cfg.LimitBytes,
+		PinnedBytes:       c.files.pinnedBytes,
+		MemoryBytes:       c.memory.charged,
+		MemoryLimitBytes:  c.cfg.MemoryLimitBytes,
+		MemoryPinnedBytes: c.memory.pinnedBytes,
+	}
 }
 
 // Collectors returns the metrics for the caller to register.
@@ -58,13 +49,18 @@ func (c *Cache) Collectors() []prometheus.Collector {
 	return []prometheus.Collector{
 		gauge("strandline_cache_bytes", "Bytes of the remote cache directory.", func(s Stats) int64 { return s.Bytes }),
 		gauge("strandline_cache_limit_bytes", "Limit of the remote cache directory in bytes.", func(s Stats) int64 { return s.LimitBytes }),
-		gauge("strandline_cache_pinned_bytes", "Bytes of the remote cache that responses are using.", func(s Stats) int64 { return s.PinnedBytes }),
-		counter("strandline_cache_hits_total", "Ranges of remote objects found in the cache.", &c.counts.hits),
+		gauge("strandline_cache_pinned_bytes", "Bytes of the remote cache directory that responses are using.", func(s Stats) int64 { return s.PinnedBytes }),
+		gauge("strandline_cache_memory_bytes", "Bytes of remote data in memory.", func(s Stats) int64 { return s.MemoryBytes }),
+		gauge("strandline_cache_memory_limit_bytes", "Limit of the remote data in memory in bytes.", func(s Stats) int64 { return s.MemoryLimitBytes }),
+		gauge("strandline_cache_memory_pinned_bytes", "Bytes of remote data in memory that responses are using.", func(s Stats) int64 { return s.MemoryPinnedBytes }),
+		counter("strandline_cache_written_bytes_total", "Bytes of remote data written to the remote cache directory.", &c.counts.writtenBytes),
+		counter("strandline_cache_overflows_total", "Ranges written to the remote cache directory because remote.cache.memory.bytes was used up.", &c.counts.overflows),
+		counter("strandline_cache_hits_total", "Ranges of remote objects found in the cache, in memory or on the disk.", &c.counts.hits),
 		counter("strandline_cache_misses_total", "Ranges of remote objects that had to be fetched.", &c.counts.misses),
-		counter("strandline_cache_evictions_total", "Ranges of remote objects evicted from the cache.", &c.counts.evictions),
+		counter("strandline_cache_evictions_total", "Ranges of remote objects evicted from the cache directory.", &c.counts.evictions),
 		counter("strandline_cache_full_total", "Times that the cache had no immediate room for a range.", &c.counts.full),
 		counter("strandline_cache_fill_errors_total", "Fetches of ranges that failed.", &c.counts.fillErrors),
-		counter("strandline_cache_bypasses_total", "Remote reads kept in memory because the cache could not hold them.", &c.counts.bypasses),
+		counter("strandline_cache_bypasses_total", "Remote reads that took extra memory because the cache could not hold them.", &c.counts.bypasses),
 		counter("strandline_cache_storage_errors_total", "Failures of the cache's own disk.", &c.counts.storageErrors),
 	}
 }

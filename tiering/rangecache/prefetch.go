@@ -1,87 +1,90 @@
 package rangecache
 
-import "time"
-
 // Prefetch queues downloads for the missing keys, and marks the cached keys as unread to delay their eviction. It
 // returns immediately, with the number of ranges queued. A queued download may still fail or find no space. The
-// caller must limit how much it prefetches.
+// caller must keep within ReadAheadRoomBytes.
 func (c *Cache) Prefetch(keys []Key, src Source) (queued int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for i := 0; i < len(keys) && !c.closed; {
-		if e := c.entries[keys[i]]; e != nil {
-			c.markUnreadLocked(e)
-			i++
+	for len(keys) > 0 && !c.closed {
+		run := c.planDownloadLocked(keys)
+		if len(run) > 0 {
+			c.jobs.Go(func() { c.prefetch(run, src) })
+			queued += len(run)
+			keys = keys[len(run):]
 			continue
 		}
-		run := c.newAdjacentEntriesLocked(keys[i:])
-		wanted := make(chan struct{}, 1)
-		for _, e := range run {
-			e.wanted = wanted
+		if e := c.findLocked(keys[0]); e != nil {
+			c.noteRequestLocked(e)
+			e.setUnread(true)
 		}
-		i, queued = i+len(run), queued+len(run)
-		c.fills.Go(func() {
-			select {
-			case c.prefetchSlots <- struct{}{}:
-				defer func() { <-c.prefetchSlots }()
-			case <-wanted: // a reader waits, so this is no longer a prefetch
-			case <-c.ctx.Done():
-				c.failDownload(run, ErrClosed, 0)
-				return
-			}
-			c.fill(run, src, priorityPrefetch)
-		})
+		keys = keys[1:]
 	}
 	return queued
 }
 
-// MarkUnread delays the eviction of cached ranges that a reader will need again, by marking them as unread (C9).
-func (c *Cache) MarkUnread(keys []Key) {
+func (c *Cache) prefetch(run []*pendingRange, src Source) {
+	select {
+	case c.prefetchSlots <- struct{}{}:
+		defer func() { <-c.prefetchSlots }()
+	case <-run[0].download.wanted: // a reader waits, so this is no longer a prefetch
+	case <-c.ctx.Done():
+		c.fail(run, ErrClosed)
+		return
+	}
+	c.downloadWithRetries(run, src)
+}
+
+// MarkUnread delays the eviction of cached ranges that a reader will need again (C9).
+func (c *Cache) MarkUnread(keys []Key) { c.mark(keys, true) }
+
+// Abandon undoes Prefetch and MarkUnread for the cached ranges of a reader that has left.
+func (c *Cache) Abandon(keys []Key) { c.mark(keys, false) }
+
+func (c *Cache) mark(keys []Key, unread bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, k := range keys {
-		if e := c.entries[k]; e != nil {
-			c.markUnreadLocked(e)
+		if e := c.findLocked(k); e != nil {
+			e.setUnread(unread)
 		}
 	}
+	c.wakeMemoryWaitersLocked()
 }
 
-func (c *Cache) markUnreadLocked(e *entry) {
-	if e.state == filling {
-		return
-	}
-	c.setUnreadLocked(e, true)
-	if e.elem != nil {
-		c.removeEvictableLocked(e)
-		c.addEvictableLocked(e)
-	}
-}
-
-// unreadProtectionTime is how long an unread range is protected from eviction. After that, its reader has probably stopped.
-const unreadProtectionTime = 2 * time.Minute
-
-// Presence says whether a range is cached, being downloaded or missing.
+// Presence says where a range is.
 type Presence int8
 
 // The values of Presence, from best to worst.
 const (
-	Cached  Presence = iota // the reader would not wait for the Source
-	Loading                 // a download is queued or running
-	Missing                 // a read would start a download
+	InMemory Presence = iota
+	InFile
+	Loading // a download is queued or running
+	Missing // a read would start a download
 )
 
-// Presence returns Missing if any key is missing, otherwise Loading if any key is being downloaded, and otherwise Cached.
+// Cached reports whether a reader would not wait for the Source.
+func (p Presence) Cached() bool { return p <= InFile }
+
+// Presence returns the worst Presence of the keys.
 func (c *Cache) Presence(keys []Key) Presence {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	worst := Cached
+	worst := InMemory
 	for _, k := range keys {
-		switch e := c.entries[k]; {
-		case e == nil:
-			return Missing
-		case e.state == filling:
-			worst = Loading
-		}
+		worst = max(worst, c.presenceLocked(k))
 	}
 	return worst
+}
+
+func (c *Cache) presenceLocked(k Key) Presence {
+	switch {
+	case c.memory.entries[k] != nil:
+		return InMemory
+	case c.files.entries[k] != nil:
+		return InFile
+	case c.pending[k] != nil:
+		return Loading
+	}
+	return Missing
 }

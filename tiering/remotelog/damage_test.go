@@ -105,10 +105,14 @@ func TestEveryDamagedByteIsFound(t *testing.T) {
 // TestEveryDamagedCachedByteIsFetchedAnew: whatever byte of the cache's files is
 // damaged while the broker is down, or wherever they are cut.
 func TestEveryDamagedCachedByteIsFetchedAnew(t *testing.T) {
+	synctest.Test(t, testEveryDamagedCachedByteIsFetchedAnew)
+}
+
+func testEveryDamagedCachedByteIsFetchedAnew(t *testing.T) {
 	w := newWorld(t, 16<<20)
 	r := w.replica(0, 1, 2, 16)
 	want := local(r, 0)
-	require.True(t, bytes.Equal(want, w.readAll(r, 0, 1<<20)))
+	w.moveToFiles(r)
 	names, err := w.fs.List(cacheDir)
 	require.NoError(t, err)
 	files := 0

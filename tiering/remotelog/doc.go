@@ -1,6 +1,6 @@
 // Package remotelog reads remote segments: it implements the data plane's
 // RemoteLog and LogStartKeeper over the catalog, an object store and a cache of
-// ranges in files.
+// ranges.
 //
 // Owns: the lookup from an offset, a time or an epoch to bytes (catalog entry,
 // object index, position, chunks); parsed indexes in memory, up to a limit;
@@ -9,7 +9,7 @@
 // the catalog's content, other than to ask for an advanced log start;
 // objects, other than to read them.
 //
-// A reader's window of read-ahead starts at four chunks. Readers that need little of the cache
+// A reader's window of read-ahead starts at four chunks. Readers that need little of the budget
 // get all that they need, and the others divide the rest equally. A reader that has left gives
 // its share back after 5 s to 2 minutes. Read-ahead takes at most three quarters of
 // remote.log.reader.threads, so that the rest stays free for fetches that wait.
@@ -36,17 +36,18 @@
 //   - R8 After Start, the cached ranges and the index of an object leave within
 //     seconds once it is no longer live and no read holds them. This includes
 //     ranges from before a restart.
-//   - R9 A read takes batches and aborted transactions from one object.
+//   - R9 A read takes an object's batches and aborted transactions from that object. It does not go on to
+//     the next object while an aborted transaction is open: compaction may have removed the marker there.
 //   - R10 Reading ahead starts with a reader's second read. The window grows when the
 //     reader waits for the store, and holds at most four seconds of its reading. All
-//     windows share half of the cache, so they do not evict each other's unread ranges.
+//     windows share three quarters of the cache's memory, so they do not evict each other's unread ranges.
 //   - R11 Nothing is read ahead past the start of the local log.
 //   - R12 A finding of `tier verify` ends with a verdict that covers it, or when its
 //     segment is no longer live. It refuses no read.
 //   - R13 (I4) ReachableEnd passes no object that is known to be damaged or missing, unless
 //     compaction has written it. The local copy is then the source of its repair.
 //
-// Goroutines: up to four that load indexes for EpochEnd, up to eight that look for objects (R7), and one for R8. Close
+// Goroutines: up to four that load indexes for EpochEnd, up to eight that look for objects (R7), and one for R8 and idle memory. Close
 // cancels them and waits. Fills are the cache's own.
 //
 // Files: none of its own; see tiering/rangecache. The caller opens and closes the

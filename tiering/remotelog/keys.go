@@ -9,12 +9,15 @@ import (
 // range. That saves a request and a round trip for its index.
 const wholeObjectBytesMax = 5 << 19
 
+// cheapKeyBlockBytes is the size of a key block that costs less to download than a second request.
+const cheapKeyBlockBytes = 64 << 10
+
 // wholeObjectKey returns the cache key for an entire object, and whether to download the object in one piece. That is
 // done only for small objects whose key block (record keys stored for compaction) adds little to the download.
 func (l *Log) wholeObjectKey(seg catalog.Segment) (rangecache.Key, bool) {
 	o := seg.Object
-	small := o.ObjectBytes <= min(wholeObjectBytesMax, l.cfg.Cache.LimitBytes()/8)
-	return rangecache.Key{Object: seg.ID, Bytes: o.ObjectBytes}, small && o.IndexPosition-o.SegmentBytes <= o.SegmentBytes/16
+	small := o.ObjectBytes <= min(wholeObjectBytesMax, l.cfg.Cache.MemoryLimitBytes()/8)
+	return rangecache.Key{Object: seg.ID, Bytes: o.ObjectBytes}, small && o.IndexPosition-o.SegmentBytes <= max(o.SegmentBytes/16, cheapKeyBlockBytes)
 }
 
 // indexKey returns the cache key of the object's tail, which holds its index and footer.

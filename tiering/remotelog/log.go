@@ -141,8 +141,9 @@ func New(cfg Config) *Log {
 	l.cached.byID, l.cached.changed = map[cluster.SegmentID]*cachedObject{}, map[cluster.TopicPartition]bool{}
 	l.indexes.limit = cfg.IndexBytes
 	l.readers.byPartition = map[cluster.TopicPartition][]*reader{}
+	l.readers.abandon = l.abandonReadAhead
 	if cfg.Cache != nil {
-		l.readers.budget = cfg.Cache.LimitBytes() / 2
+		l.readers.budget = cfg.Cache.ReadAheadLimitBytes()
 	}
 	return l
 }

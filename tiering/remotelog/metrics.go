@@ -29,7 +29,7 @@ func (l *Log) Collectors() []prometheus.Collector {
 		counter("strandline_remote_read_ahead_chunks_total", "Chunks prefetched for sequential readers.", &c.aheadChunks),
 		counter("strandline_remote_read_ahead_denied_total", "Chunks that were read while the broker's budget kept the reader's read-ahead small.", &c.aheadDenied),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "strandline_remote_read_ahead_bytes", Help: "Bytes asked for ahead of readers and not yet read. The budget is half of the cache.",
+			Name: "strandline_remote_read_ahead_bytes", Help: "Bytes asked for ahead of readers and not yet read. The budget is three quarters of remote.cache.memory.bytes.",
 		}, func() float64 { return float64(l.readers.readAheadBytesInUse()) }),
 	}
 }

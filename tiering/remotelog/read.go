@@ -22,14 +22,10 @@ const (
 	sequentialReadChunks = 8
 )
 
-// cacheBypassTime is how long a reader bypasses the cache after a cache disk failure. Retrying the cache on every
-// read would waste downloads that cannot be stored.
-const cacheBypassTime = 5 * time.Second
-
 // errPastLastBatch means that an offset is within a segment's range, but compaction has removed all batches from that offset on.
 var errPastLastBatch = errors.New("no batch at or after the offset in this segment")
 
-// Read implements partition.RemoteLog. It returns batches from at most one segment. The slice is empty if no remote batches
+// Read implements partition.RemoteLog. It waits for the store for one segment at most. The slice is empty if no remote batches
 // remain, or if the next batch exceeds rd.Bound or rd.MaxBytes. NextOffset then says where to continue reading.
 func (l *Log) Read(ctx context.Context, tp cluster.TopicPartition, rd partition.RemoteRead) (partition.RemoteSlice, error) {
 	l.counts.reads.Add(1)
@@ -74,11 +70,13 @@ func (l *Log) read(ctx context.Context, tp cluster.TopicPartition, rd partition.
 		case !ok:
 			return partition.RemoteSlice{NextOffset: rd.Offset}, nil
 		default:
-			if slice.Bytes > 0 {
-				rd.Offset = first
-				claim = l.advanceReader(reader, r, rd, slice)
+			if slice.Bytes == 0 {
+				return slice, nil
 			}
-			return slice, nil
+			rd.Offset = first
+			got := l.readCachedSuccessors(ctx, reader, rd, readResult{slice: slice, last: r, objects: 1})
+			claim = l.advanceReader(reader, rd, got)
+			return got.slice, nil
 		}
 	}
 }
@@ -135,11 +133,10 @@ func (l *Log) readSegment(ctx context.Context, reader *reader, seg catalog.Segme
 		l.recordCacheWait(reader, seg, start, to)
 	}
 	r := l.newObjectRead(ctx, seg, short)
-	r.final, r.uncached = isLastAttempt, time.Now().Before(reader.uncachedUntil)
-	wasUncached := r.uncached
+	r.final = isLastAttempt
 	slice, err := r.slice(start, to, rd)
-	if r.uncached && !wasUncached {
-		reader.uncachedUntil = time.Now().Add(cacheBypassTime)
+	if sequential && slice.Bytes == 0 && (err == nil || ctx.Err() != nil) {
+		l.cfg.Cache.MarkUnread(l.chunkKeys(seg, start, to)) // the reader comes back for these chunks
 	}
 	if slice.Bytes > 0 {
 		if rd.Committed {
@@ -163,8 +160,6 @@ type objectRead struct {
 	end int64
 	// final is set on the retry after damaged cache data was discarded. Further damage is then an error.
 	final bool
-	// uncached is set while the cache's disk fails or is full.
-	uncached bool
 }
 
 func (l *Log) newObjectRead(ctx context.Context, seg catalog.Segment, short *segmentobject.ShortIndex) *objectRead {
@@ -256,12 +251,9 @@ func (r *objectRead) loadChunks(from, to int64) error {
 	if len(keys) == 0 {
 		return errPastLastBatch
 	}
-	around := min(keys[min(len(keys), randomReadChunks)-1].End(), r.seg.Object.SegmentBytes)
-	if r.uncached {
-		return r.readUncached(from, around)
-	}
 	regions, err := r.log.cfg.Cache.Acquire(r.ctx, keys, r.src)
-	if r.uncached = errors.Is(err, rangecache.ErrStorage); r.uncached || errors.Is(err, rangecache.ErrTooLarge) {
+	if errors.Is(err, rangecache.ErrStorage) || errors.Is(err, rangecache.ErrTooLarge) {
+		around := min(keys[min(len(keys), randomReadChunks)-1].End(), r.seg.Object.SegmentBytes)
 		return r.readUncached(from, around)
 	}
 	if err != nil {
@@ -273,14 +265,12 @@ func (r *objectRead) loadChunks(from, to int64) error {
 }
 
 // loadMoreChunks loads more chunks so that r.v covers the byte range [from, to). from must be inside r.v or at its end.
-// If the cache has no room, the range is read into memory.
+// If the cache has no room, the range is read past it.
 func (r *objectRead) loadMoreChunks(from, to int64) error {
 	if to <= r.v.end {
 		return nil
 	}
-	if !r.uncached {
-		r.v.add(r.log.cfg.Cache.AcquireMore(r.ctx, r.log.chunkKeys(r.seg, r.v.end, to), r.src))
-	}
+	r.v.add(r.log.cfg.Cache.AcquireMore(r.ctx, r.log.chunkKeys(r.seg, r.v.end, to), r.src))
 	if to <= r.v.end {
 		return nil
 	}

@@ -24,33 +24,35 @@ type readerProgress struct {
 	// waited is set if the reader has had to wait for a download since its last read.
 	waited bool
 	plan   readAheadPlan
-	// Until uncachedUntil, the reader bypasses the cache and gets no read-ahead.
-	uncachedUntil time.Time
 }
 
 // readAheadPlan tracks what has been prefetched for a reader. objects lists consecutive objects, starting with the
-// object being read. asked is the byte position in the last object up to which prefetching was requested.
+// object being read.
 type readAheadPlan struct {
 	objects []catalog.Segment
-	asked   int64
+	// unread is the byte position in the first object from which the reader still needs the chunks.
+	unread int64
+	// asked is the byte position in the last object up to which prefetching was requested.
+	asked int64
 }
 
-// moveTo advances the read-ahead to position seen in seg, and drops the earlier objects. If seg is not in
-// the list, the listed objects were replaced, and the list restarts at seg.
-func (p *readAheadPlan) moveTo(seg catalog.Segment, seen int64) {
+// moveTo advances the plan to seg, whose byte range [unread, seen) is cached, and drops the earlier objects. If seg is not in
+// the list, the listed objects were replaced or passed, and the list restarts at seg.
+func (p *readAheadPlan) moveTo(seg catalog.Segment, unread, seen int64) {
 	if i := p.indexOf(seg); i >= 0 {
 		p.objects = p.objects[i:]
 	} else {
 		*p = readAheadPlan{objects: []catalog.Segment{seg}}
 	}
+	p.unread = unread
 	if len(p.objects) == 1 {
 		p.asked = max(p.asked, seen)
 	}
 }
 
-// bytesFrom returns how many bytes have been prefetched beyond a position in the first object.
-func (p *readAheadPlan) bytesFrom(position int64) int64 {
-	n := p.asked - position
+// unreadBytes returns how many bytes have been prefetched and not yet read.
+func (p *readAheadPlan) unreadBytes() int64 {
+	n := p.asked - p.unread
 	for i := range len(p.objects) - 1 {
 		n += p.objects[i].Object.SegmentBytes + objectOverheadBytes
 	}
@@ -70,70 +72,96 @@ func (p *readAheadPlan) indexOf(seg catalog.Segment) int {
 // recordCacheWait records whether a sequential reader must wait for the byte range [from, to) to be downloaded.
 func (l *Log) recordCacheWait(rd *reader, seg catalog.Segment, from, to int64) {
 	found := l.cfg.Cache.Presence(l.chunkKeys(seg, from, to))
-	rd.waited = rd.waited || found != rangecache.Cached
+	rd.waited = rd.waited || !found.Cached()
 	if found == rangecache.Missing && rd.plan.covers(seg, to) {
 		// The prefetch failed, or its data was evicted. Restart read-ahead with the smallest window.
 		rd.plan, rd.pace.wanted = readAheadPlan{}, 0
 	}
 }
 
-// advanceReader moves a reader past the batches that r returned, and reads ahead unless this
+// advanceReader moves a reader past the batches that it got, and reads ahead unless this
 // was its first read. It returns the reader's new share of the read-ahead budget.
-func (l *Log) advanceReader(rd *reader, r *objectRead, read partition.RemoteRead, slice partition.RemoteSlice) readAheadShare {
-	now, end := time.Now(), r.end
-	rd.pace = rd.pace.afterRead(now)
-	c := readAheadShare{from: read.Offset, to: max(rd.to, slice.NextOffset)}
+func (l *Log) advanceReader(rd *reader, read partition.RemoteRead, got readResult) readAheadShare {
+	now, r := time.Now(), got.last
 	chunk, size := l.cfg.ChunkBytes, r.seg.Object.SegmentBytes
-	bytes, unread := int64(slice.Bytes), end/chunk*chunk
-	if end == size {
-		bytes, unread = bytes+objectOverheadBytes, size
+	finishedObjects := int64(got.objects - 1)
+	unread := r.end / chunk * chunk
+	if r.end == size {
+		finishedObjects++
+		unread = size
 	}
+	rd.pace = rd.pace.afterRead(now)
 	if read.Offset > rd.from {
-		rd.pace = rd.pace.afterSequentialRead(bytes, rd.waited, chunk)
+		rd.pace = rd.pace.afterSequentialRead(int64(got.slice.Bytes)+finishedObjects*objectOverheadBytes, rd.waited, chunk)
 	}
-	rd.next, rd.segment, rd.position, rd.short, rd.waited = slice.NextOffset, r.seg.ID, end, r.src.short, false
-	if r.uncached {
-		rd.plan, rd.pace.wanted = readAheadPlan{}, 0
-	}
-	if c.demand = rd.pace.window(chunk); c.demand == 0 {
-		return c
-	}
+	rd.waited = false
+	rd.next = got.slice.NextOffset
+	rd.segment = r.seg.ID
+	rd.position = r.end
+	rd.short = r.src.short
+
+	// The rest of the chunks at hand is kept even after a first read. With many readers, it would
+	// otherwise be evicted before the second.
 	if unread < size {
 		l.cfg.Cache.MarkUnread(l.chunkKeys(r.seg, unread, r.seen))
 	}
-	rd.plan.moveTo(r.seg, min(r.seen, size))
-	window := l.readers.grantBudget(rd, c.demand, now)
-	more := l.extendReadAhead(rd, read, rd.plan.bytesFrom(unread), window)
-	c.held = rd.plan.bytesFrom(unread)
+	rd.plan.moveTo(r.seg, unread, min(r.seen, size))
+	share := readAheadShare{
+		from: read.Offset, to: max(rd.to, got.slice.NextOffset),
+		demand: rd.pace.window(chunk), held: rd.plan.unreadBytes(),
+	}
+	if share.demand == 0 {
+		return share
+	}
+	window := l.readers.grantBudget(rd, share.demand, l.cfg.Cache.ReadAheadRoomBytes(), now)
+	more := l.extendReadAhead(rd, read, window)
+	share.held = rd.plan.unreadBytes()
 	switch {
 	case !more:
-		c.demand = min(c.demand, c.held)
-	case window < c.demand:
-		l.counts.aheadDenied.Add(int64(slice.Bytes+int(chunk)-1) / chunk)
+		share.demand = min(share.demand, share.held)
+	case window < share.demand:
+		l.counts.aheadDenied.Add((int64(got.slice.Bytes) + chunk - 1) / chunk)
 	}
-	return c
+	return share
 }
 
-// extendReadAhead starts prefetches until the read-ahead window is full. prefetchedBytes of the window are already in
-// use. It returns false if there is no more remote data to prefetch.
-func (l *Log) extendReadAhead(rd *reader, read partition.RemoteRead, prefetchedBytes, window int64) (more bool) {
+// abandonReadAhead lets the cache evict and free what a plan has kept for its reader.
+func (l *Log) abandonReadAhead(p readAheadPlan) {
+	for i, seg := range p.objects {
+		from, to := int64(0), seg.Object.SegmentBytes
+		if i == 0 {
+			from = p.unread
+		}
+		if i == len(p.objects)-1 {
+			to = p.asked
+		}
+		if from < to {
+			l.cfg.Cache.Abandon(l.chunkKeys(seg, from, to))
+		}
+	}
+}
+
+// extendReadAhead starts prefetches until the read-ahead window is full. It returns false
+// if there is no more remote data to prefetch.
+func (l *Log) extendReadAhead(rd *reader, read partition.RemoteRead, window int64) (more bool) {
 	p, get := &rd.plan, bytesPerGet(window, l.cfg.ChunkBytes)
+	prefetchedBytes := p.unreadBytes()
 	for prefetchedBytes < window {
 		seg := p.objects[len(p.objects)-1]
 		need := l.objectBytesBeforeLocalLog(seg, read, get)
 		if p.asked >= need {
-			next, ok, err := l.cfg.Catalog.FindOffset(rd.tp, seg.End)
-			if err != nil || !ok || next.Base != seg.End || read.LocalFrom > 0 && next.Base >= read.LocalFrom || l.checkReadable(next) != nil {
+			next, ok := l.successor(rd.tp, seg, read)
+			if !ok {
 				return false
 			}
-			l.cached.recordUse(rd.tp, next.ID)
 			prefetchedBytes += seg.Object.SegmentBytes - p.asked + objectOverheadBytes
 			p.objects, p.asked = append(p.objects, next), 0
 			continue
 		}
 		keys := l.chunkKeys(seg, p.asked, min(p.asked+get, need))
 		to := min(keys[len(keys)-1].End(), seg.Object.SegmentBytes)
-		if prefetchedBytes += to - p.asked; prefetchedBytes > window {
+		prefetchedBytes += to - p.asked
+		if prefetchedBytes > window {
 			break
 		}
 		src := &objectSource{log: l, seg: seg}

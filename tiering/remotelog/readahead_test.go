@@ -1,6 +1,7 @@
 package remotelog_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -80,17 +81,24 @@ type consumer struct {
 	r         *tiertest.Replica
 	pause     time.Duration
 	localFrom cluster.Offset
+	maxWait   time.Duration // 0: none
 
 	offset cluster.Offset
 	bytes  int64
 }
 
 func (c *consumer) fetch() error {
-	s, err := c.w.log.Read(context.Background(), c.r.TP, partition.RemoteRead{
+	ctx, cancel := context.WithTimeout(context.Background(), cmp.Or(c.maxWait, time.Hour))
+	defer cancel()
+	s, err := c.w.log.Read(ctx, c.r.TP, partition.RemoteRead{
 		Offset: c.offset, Bound: noBound, MaxBytes: mib, MinOneBatch: true, LocalFrom: c.localFrom,
 	})
 	for _, region := range s.Regions {
 		region.Release()
+	}
+	if errors.Is(err, context.DeadlineExceeded) {
+		time.Sleep(c.pause)
+		return nil
 	}
 	if err == nil {
 		c.offset, c.bytes = s.NextOffset, c.bytes+int64(s.Bytes)
@@ -128,6 +136,7 @@ func TestOneReaderKeepsUpWithPlainGets(t *testing.T) {
 				rate := reader.readTo(all)
 				t.Logf("%.2f of plain GETs, %d GETs", rate/plainRate(min(c.size, 8*mib)), d.gets.Load())
 				require.Greater(t, rate, 0.5*plainRate(min(c.size, 8*mib)))
+				require.Less(t, w.cache.Stats().Bytes, int64(mib), "the replay is not written to the disk")
 				require.Less(t, float64(d.bytes.Load()), 1.1*float64(reader.bytes))
 				if c.size <= mib {
 					require.EqualValues(t, c.objects, d.gets.Load(), "a small object takes one GET")
@@ -159,12 +168,15 @@ func TestTheWindowFollowsTheReader(t *testing.T) {
 	})
 }
 
-// The readers have less room each than 200 have in the default cache.
+// The readers have less room each than 200 have in the default memory and directory.
 func TestManyReadersWasteNothing(t *testing.T) {
-	farWorld(t, 96*mib, func(w *world, d *distant) {
+	farWorld(t, 24*mib, func(w *world, d *distant) {
 		readers := make([]consumer, 20)
 		for i := range readers {
-			readers[i] = consumer{w: w, r: w.objects(int32(i), 2, 6*mib), pause: time.Duration(i*i) * 30 * time.Millisecond}
+			readers[i] = consumer{w: w, r: w.objects(int32(i), 2, 6*mib), pause: time.Duration(i*i) * 10 * time.Millisecond}
+			if i%2 == 1 {
+				readers[i].maxWait = roundTrip / 3
+			}
 		}
 		var running sync.WaitGroup
 		for i := range readers {
@@ -180,7 +192,7 @@ func TestManyReadersWasteNothing(t *testing.T) {
 }
 
 func TestTheBudgetIsSharedAndComesBack(t *testing.T) {
-	farWorld(t, 48*mib, func(w *world, _ *distant) {
+	farWorld(t, 32*mib, func(w *world, _ *distant) {
 		first, second := consumer{w: w, r: w.objects(0, 3, 48*mib)}, consumer{w: w, r: w.objects(1, 3, 48*mib)}
 		first.readTo(20 * mib)
 		alone := first.readTo(50 * mib)
@@ -190,6 +202,7 @@ func TestTheBudgetIsSharedAndComesBack(t *testing.T) {
 		running.Go(func() { first.readTo(80 * mib); rates[0] = first.readTo(120 * mib) })
 		running.Go(func() { second.readTo(20 * mib); rates[1] = second.readTo(60 * mib) })
 		running.Wait()
+		t.Logf("%.0f bytes a second alone, and %.0f together", alone, rates)
 		require.InEpsilon(t, rates[0], rates[1], 0.35, "the first reader had the whole budget")
 
 		time.Sleep(6 * time.Second) // the first one has left
@@ -253,6 +266,28 @@ func TestAFailedCacheDiskDoesNotMultiplyDownloads(t *testing.T) {
 			return nil
 		})
 		reader.readTo(all)
-		require.Less(t, float64(d.bytes.Load()), 2.3*float64(reader.bytes), "a chunk serves two fetches")
+		require.Less(t, float64(d.bytes.Load()), 1.05*float64(reader.bytes))
+	})
+}
+
+func TestSmallObjectsDoNotCostARoundTripToTheBrokerEach(t *testing.T) {
+	farWorld(t, 1<<30, func(w *world, d *distant) {
+		const objects, size = 1000, 20_000
+		reader := consumer{w: w, r: w.objects(0, objects, size), pause: 10 * time.Millisecond}
+		require.Greater(t, reader.readTo(all), plainRate(size))
+		require.EqualValues(t, objects, d.gets.Load())
+	})
+}
+
+func TestAReaderThatLeavesGivesItsMemoryBack(t *testing.T) {
+	farWorld(t, 32*mib, func(w *world, _ *distant) {
+		w.log.Start()
+		reader := consumer{w: w, r: w.objects(0, 4, 12*mib)}
+		reader.readTo(20 * mib)
+		time.Sleep(time.Second)
+		require.Greater(t, w.cache.Stats().MemoryBytes, int64(24*mib))
+		time.Sleep(25 * time.Second)
+		require.Zero(t, w.cache.Stats().MemoryBytes)
+		require.Less(t, w.cache.Stats().Bytes, int64(mib), "its read-ahead is not written to the disk")
 	})
 }

@@ -38,6 +38,8 @@ type readAheadShare struct {
 // readerRegistry remembers the readers, and shares the broker's budget for reading ahead (R10).
 type readerRegistry struct {
 	budget int64
+	// abandon gives up what was read ahead for a reader that has left. It is called with mu held.
+	abandon func(readAheadPlan)
 
 	mu          sync.Mutex
 	byPartition map[cluster.TopicPartition][]*reader
@@ -65,20 +67,22 @@ func (r *readerRegistry) acquire(tp cluster.TopicPartition, o cluster.Offset) *r
 	found.busy = true
 	r.recent.MoveToFront(found.elem)
 	if oldest := r.recent.Back().Value.(*reader); r.recent.Len() > readersLimit && !oldest.busy {
+		r.abandon(oldest.plan)
 		r.removeLocked(oldest)
 	}
 	return found
 }
 
-// grantBudget returns how many of the demanded read-ahead bytes a reader may have now.
-func (r *readerRegistry) grantBudget(rd *reader, demand int64, now time.Time) int64 {
+// grantBudget returns how many of the demanded read-ahead bytes a reader may have now. room is the part of
+// the budget that is available to all readers together.
+func (r *readerRegistry) grantBudget(rd *reader, demand, room int64, now time.Time) int64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	rd.demand = demand
 	if now.Sub(r.sharedAt) >= budgetRebalanceInterval {
 		r.rebalanceLocked(now)
 	}
-	return min(demand, r.share, r.budget-r.held+rd.held)
+	return min(demand, r.share, room-r.held+rd.held)
 }
 
 // rebalanceLocked reclaims the read-ahead budget of idle readers, and computes the fair share again.
@@ -87,6 +91,7 @@ func (r *readerRegistry) rebalanceLocked(now time.Time) {
 	for e := r.recent.Front(); e != nil; e = e.Next() {
 		rd := e.Value.(*reader)
 		if !rd.busy && rd.pace.isIdle(now) {
+			r.abandon(rd.plan)
 			r.held -= rd.held
 			rd.demand, rd.held, rd.plan = 0, 0, readAheadPlan{}
 		}
@@ -123,10 +128,17 @@ func (r *readerRegistry) removeLocked(rd *reader) {
 	}
 }
 
-// readAheadBytesInUse is how much of the read-ahead budget is in use.
-func (r *readerRegistry) readAheadBytesInUse() int64 {
+// releaseIdle takes the read-ahead of idle readers back, also when no other reader asks for it.
+func (r *readerRegistry) releaseIdle() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.rebalanceLocked(time.Now())
+}
+
+// readAheadBytesInUse is how much of the read-ahead budget is in use.
+func (r *readerRegistry) readAheadBytesInUse() int64 {
+	r.releaseIdle()
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	return r.held
 }

@@ -95,9 +95,10 @@ func newWorld(t *testing.T, cacheBytes int64, change ...func(*remotelog.Config))
 	return w
 }
 
+// open starts with a cache whose directory has a size. Its memory has the same size, up to the default.
 func (w *world) open(cacheBytes int64) {
 	var err error
-	w.cache, err = rangecache.Open(rangecache.Config{FS: w.fs, Dir: cacheDir, LimitBytes: cacheBytes})
+	w.cache, err = rangecache.Open(rangecache.Config{FS: w.fs, Dir: cacheDir, LimitBytes: cacheBytes, MemoryLimitBytes: min(cacheBytes, 256*mib)})
 	require.NoError(w.t, err)
 	w.cfg.Cache = w.cache
 	w.log = remotelog.New(w.cfg)
@@ -110,7 +111,7 @@ func (w *world) close() {
 
 // wipe makes the cache empty, and forgets parsed indexes.
 func (w *world) wipe() {
-	limit := w.cache.LimitBytes()
+	limit := w.cache.Stats().LimitBytes
 	w.close()
 	require.NoError(w.t, w.fs.RemoveAll(cacheDir))
 	w.open(limit)
@@ -252,9 +253,10 @@ func TestReadsEqualTheLocalLog(t *testing.T) {
 				require.True(t, bytes.HasPrefix(local(r, o), got))
 				require.LessOrEqual(t, w.cache.Stats().Bytes, c.cache)
 			}
-			require.NoError(t, w.log.Close()) // reading ahead is over
+			w.close() // reading ahead is over
 			require.LessOrEqual(t, w.cache.Stats().Bytes, c.cache)
 			require.Zero(t, w.cache.Stats().PinnedBytes)
+			require.Zero(t, w.cache.Stats().MemoryBytes)
 		})
 	}
 }
@@ -611,11 +613,24 @@ func (l *logLines) requireOne(t *testing.T, w *world, seg catalog.Segment) {
 	require.Equal(t, seg, bad[0].Segment)
 }
 
-func TestDamagedCacheIsFetchedAgain(t *testing.T) {
+// moveToFiles reads a partition twice, and waits on the fake clock until the cache has it only in files.
+func (w *world) moveToFiles(r *tiertest.Replica) {
+	for range 2 {
+		w.readAll(r, 0, 1<<20)
+		synctest.Wait()
+		time.Sleep(time.Minute)
+		w.cache.Trim()
+	}
+	require.Zero(w.t, w.cache.Stats().MemoryBytes)
+}
+
+func TestDamagedCacheIsFetchedAgain(t *testing.T) { synctest.Test(t, testDamagedCacheIsFetchedAgain) }
+
+func testDamagedCacheIsFetchedAgain(t *testing.T) {
 	w := newWorld(t, 16<<20)
 	r := w.replica(0, 1, 20, 500)
-	w.readAll(r, 0, 1<<20)
 	damage := func(f func(disk.File) error) {
+		w.moveToFiles(r)
 		names, err := w.fs.List(cacheDir)
 		require.NoError(t, err)
 		n := 0

@@ -73,7 +73,7 @@ func (o *cachedObjects) markLive(tp cluster.TopicPartition, id cluster.SegmentID
 }
 
 // Start begins to drop the cached ranges and indexes of objects that are no longer
-// live (R8). The caller must report every change of the catalog to CatalogChanged.
+// live (R8), and to free the memory of readers that have left. The caller must report every change of the catalog to CatalogChanged.
 func (l *Log) Start() {
 	l.jobs.Go(func() {
 		ticker := time.NewTicker(cacheCleanupInterval)
@@ -83,6 +83,8 @@ func (l *Log) Start() {
 			case <-l.ctx.Done():
 				return
 			case <-ticker.C:
+				l.readers.releaseIdle()
+				l.cfg.Cache.Trim()
 				l.evictObjectsNoLongerLive()
 			}
 		}

@@ -243,14 +243,17 @@ func TestRetiredObjectsLeaveTheCaches(t *testing.T) {
 			return which
 		}
 		read := func(i int) partition.RemoteSlice {
-			s, err := w.read(r, old[i].Base+1, 1<<20)
+			s, err := w.read(r, old[i].Base+1, 1)
 			require.NoError(t, err)
 			return s
 		}
 		defer w.catalog.SubscribeCatalog(func(tp cluster.TopicPartition) { w.log.CatalogChanged(tp) })()
 		w.log.Start()
-		for _, i := range []int{0, 3, 4} {
-			contents(t, read(i))
+		for range 2 { // the second read gives an object a file
+			for _, i := range []int{0, 1, 3, 4} {
+				contents(t, read(i))
+			}
+			time.Sleep(3 * time.Minute)
 		}
 		held := read(1)
 		require.Equal(t, []int{0, 1, 3, 4}, cached())
@@ -267,7 +270,8 @@ func TestRetiredObjectsLeaveTheCaches(t *testing.T) {
 			return nil
 		}
 		contents(t, read(2))
-		require.Equal(t, []int{3, 4}, cached(), "a download that ended after the swap")
+		require.Equal(t, []int{3, 4}, cached())
+		require.Zero(t, w.cache.Stats().MemoryBytes, "a download that ended after the swap")
 
 		w.close()
 		w.swap(r, old[3:4], keepNone)

@@ -1,0 +1,243 @@
+package rangecache
+
+import (
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"os"
+	"time"
+
+	"strandline/internal/disk"
+)
+
+// assumedPageCacheBytes is how many of the most recently written bytes are assumed
+// to be in the page cache.
+const assumedPageCacheBytes = 256 << 20
+
+// On a full disk, fullDiskEvictionFactor times a range's size is evicted, so that the next
+// ranges find room too.
+const fullDiskEvictionFactor = 4
+
+// errCachedFileDamaged means that a file from an earlier run was damaged and has been
+// removed.
+var errCachedFileDamaged = errors.New("the cached range was damaged")
+
+// fileLevel holds ranges in chunk files.
+type fileLevel struct {
+	level
+	serial uint64
+	// unwrittenBytes is the part of charged that is not yet on the disk.
+	unwrittenBytes int64
+	// writtenBytes sums the ranges written since the start.
+	writtenBytes int64
+}
+
+// writeFile stores a range in a new file. It never waits for space. The caller must add the entry to the level.
+func (c *Cache) writeFile(k Key, data []byte) (*entry, error) {
+	e := &entry{key: k, size: diskUsageOfRange(k.Bytes)}
+	if !c.reserveFileSpace(e) {
+		c.counts.full.Add(1)
+		return nil, errNoSpace
+	}
+	err := c.createChunkFile(e, data)
+	if disk.IsNoSpace(err) && c.evictOnFullDisk(e.size) {
+		err = c.createChunkFile(e, data)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.files.unwrittenBytes -= e.size
+	if err != nil {
+		c.files.charged -= e.size
+		c.counts.storageErrors.Add(1)
+		return nil, err
+	}
+	c.files.writtenBytes += k.Bytes
+	e.writtenAt = c.files.writtenBytes
+	c.counts.writtenBytes.Add(k.Bytes)
+	return e, nil
+}
+
+// createChunkFile removes the partial file if it fails.
+func (c *Cache) createChunkFile(e *entry, data []byte) error {
+	name := c.filePath(e)
+	f, err := c.cfg.FS.Create(name)
+	if errors.Is(err, os.ErrNotExist) { // the directory was removed
+		if err = c.cfg.FS.MkdirAll(c.cfg.Dir); err == nil {
+			f, err = c.cfg.FS.Create(name)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	trailer := encodeTrailer(e.key, crc32.Checksum(data, castagnoli))
+	_, err = f.WriteV([][]byte{data, trailer}, 0)
+	if err = errors.Join(err, f.Close()); err != nil {
+		return errors.Join(err, c.cfg.FS.Remove(name))
+	}
+	return nil
+}
+
+// reserveFileSpace charges an entry before its file is created (C1), and gives it a serial. It evicts
+// other files if needed, and returns false if there is no room.
+func (c *Cache) reserveFileSpace(e *entry) bool {
+	if c.bytesBelowDiskReserve(e.size) > 0 {
+		c.evictOnFullDisk(e.size)
+		if c.bytesBelowDiskReserve(e.size) > 0 {
+			return false
+		}
+	}
+	for {
+		c.mu.Lock()
+		excess := c.files.charged + e.size - c.cfg.LimitBytes
+		if excess <= 0 {
+			c.files.charged += e.size
+			c.files.unwrittenBytes += e.size
+			c.files.serial++
+			e.serial = c.files.serial
+			c.mu.Unlock()
+			return true
+		}
+		c.mu.Unlock()
+		if e.size > c.cfg.LimitBytes-cacheDirOverheadBytes || !c.evictFiles(excess, unreadProtectionTime) {
+			return false
+		}
+	}
+}
+
+// bytesBelowDiskReserve returns by how much a new file of a size would cut into the disk's reserve (C8). If
+// free space is unknown, it returns 0, and the write itself will reveal a problem.
+func (c *Cache) bytesBelowDiskReserve(size int64) int64 {
+	if c.cfg.ReservedBytes <= 0 {
+		return 0
+	}
+	usage, err := c.cfg.FS.Usage(c.cfg.Dir)
+	if err != nil {
+		return 0
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return max(c.cfg.ReservedBytes-usage.FreeBytes+c.files.unwrittenBytes+size, 0)
+}
+
+// restoreDiskReserve evicts files once other users of the disk have taken its free space.
+func (c *Cache) restoreDiskReserve() {
+	c.mu.Lock()
+	empty := len(c.files.entries) == 0
+	c.mu.Unlock()
+	if !empty {
+		c.evictFiles(c.bytesBelowDiskReserve(0), 0)
+	}
+}
+
+// evictOnFullDisk makes room for a file when the disk is full or down to its reserve, even though the
+// cache is within its limit. It returns false if nothing can be evicted.
+func (c *Cache) evictOnFullDisk(size int64) bool {
+	return c.evictFiles(fullDiskEvictionFactor*size, unreadProtectionTime)
+}
+
+// evictFiles deletes unpinned files until it has freed n bytes, and reports whether it deleted any. It
+// spares unread files that have been idle for less than protection (C9).
+func (c *Cache) evictFiles(n int64, protection time.Duration) bool {
+	var victims []*entry
+	c.mu.Lock()
+	for n > 0 {
+		victim := c.files.nextVictim(protection)
+		if victim == nil {
+			break
+		}
+		victim.remove()
+		victims = append(victims, victim)
+		n -= victim.size
+	}
+	c.mu.Unlock()
+	for _, e := range victims {
+		c.counts.evictions.Add(1)
+		c.deleteFile(e)
+	}
+	return len(victims) > 0
+}
+
+// nextVictim returns the file that has been idle longest among those without protection, or nil.
+func (l *fileLevel) nextVictim(protection time.Duration) *entry {
+	read, unread := longestIdle(&l.read), longestIdle(&l.unread)
+	if unread == nil || time.Since(unread.idleSince) < protection {
+		return read
+	}
+	if read != nil && read.idleSince.Before(unread.idleSince) {
+		return read
+	}
+	return unread
+}
+
+// discardFile removes a bad file. If it is pinned, the last unpin deletes it.
+func (c *Cache) discardFile(e *entry) {
+	c.mu.Lock()
+	if e.removed {
+		c.mu.Unlock()
+		return
+	}
+	e.remove()
+	held := e.pins > 0
+	c.mu.Unlock()
+	if !held {
+		c.deleteFile(e)
+	}
+}
+
+// deleteFile deletes the file of a removed entry, and releases its space. If the deletion
+// fails, the space still counts toward the limit.
+func (c *Cache) deleteFile(e *entry) {
+	if err := c.cfg.FS.Remove(c.filePath(e)); err != nil && !errors.Is(err, os.ErrNotExist) {
+		c.counts.storageErrors.Add(1)
+		c.cfg.Logger.Error("cannot remove a cached range; its space stays taken", "file", c.filePath(e), "error", err)
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.files.charged -= e.size
+}
+
+// startVerifyingLocked checks a file that an earlier run left (C6). Readers wait for that as for a download.
+func (c *Cache) startVerifyingLocked(e *entry) *pendingRange {
+	p := c.addPendingLocked(e.key, newDownload())
+	e.addPins(1)
+	c.jobs.Go(func() {
+		err := verifyFile(c.cfg.FS, c.filePath(e), e.key)
+		if err != nil {
+			c.cfg.Logger.Warn("a cached range is damaged and is fetched again", "file", c.filePath(e), "error", err)
+			c.discardFile(e)
+			c.unpin(e)
+			c.fail([]*pendingRange{p}, errCachedFileDamaged)
+			return
+		}
+		defer c.unpin(e)
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		e.unverified = false
+		c.completeLocked(p, e)
+	})
+	return p
+}
+
+// openFile returns a Region of a pinned file. Releasing the Region gives the pin back.
+func (c *Cache) openFile(e *entry) (disk.Region, error) {
+	f, err := c.cfg.FS.OpenReadOnly(c.filePath(e))
+	if err != nil {
+		c.counts.storageErrors.Add(1)
+		c.discardFile(e)
+		c.unpin(e)
+		return disk.Region{}, fmt.Errorf("%w: %w", ErrStorage, err)
+	}
+	c.mu.Lock()
+	e.setUnread(false)
+	resident := e.writtenAt > 0 && c.files.writtenBytes-e.writtenAt < assumedPageCacheBytes
+	c.mu.Unlock()
+	h := disk.NewHandle(f, func(err error) {
+		if errors.Is(err, disk.ErrUnreadable) {
+			c.cfg.Logger.Warn("a cached range could not be read and is fetched again", "file", c.filePath(e))
+			c.discardFile(e)
+		}
+		c.unpin(e)
+	})
+	return disk.Region{Handle: h, Bytes: e.key.Bytes, Resident: resident}, nil
+}
