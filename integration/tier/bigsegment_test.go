@@ -155,12 +155,15 @@ func readAll(t *testing.T, addr, topic string, records int64) {
 func TestSendfileShare(t *testing.T) {
 	t.Parallel()
 	m := kit.StartMinIO(t, "strandline")
-	s := smallTier(t, m, m.Addr)
+	s := kit.Start(t, fast(m.Properties("small"), map[string]string{"remote.cache.size.bytes": "-"}))
 	for topic, local := range map[string]string{"local": "1073741824", "remote": "1"} {
 		createTopic(t, s.Addr, topic, 1, map[string]string{"segment.bytes": "4194304", "local.retention.bytes": local})
 		records := fill(t, s.Addr, topic, 24<<20)
 		if topic == "remote" {
-			kit.Eventually(t, 30*time.Second, "most is remote", func() bool { return listOffset(t, s.Addr, topic, 0, -4) > records/2 })
+			const recordsPerSegment = 4194304 / 100_000
+			kit.Eventually(t, 30*time.Second, "only the active segment is local", func() bool {
+				return listOffset(t, s.Addr, topic, 0, -4) >= records-recordsPerSegment
+			})
 			readIntoCacheFiles(t, s, func() { readAll(t, s.Addr, topic, records) })
 			require.Zero(t, s.Stop()) // the next reader finds nothing in memory
 			s.MustStart()
