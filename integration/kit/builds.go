@@ -36,6 +36,6 @@ func EarlierBuild(t testing.TB, commit string) (binary string, ok bool) {
 	dir := t.TempDir()
 	run(run("", "git", "rev-parse", "--show-toplevel"), "git", "archive", "-o", filepath.Join(dir, "source.tar"), commit)
 	run(dir, "tar", "xf", "source.tar")
-	run(dir, "go", "build", "-trimpath", "-buildvcs=false", "-ldflags=-w -X main.version="+commit, "-o", "server", "./cmd/strandline")
-	return filepath.Join(dir, "server"), true
+	run(dir, "go", "build", "-trimpath", "-buildvcs=false", "-ldflags=-w -X main.version="+commit, "-o", "strandline", "./cmd/strandline")
+	return filepath.Join(dir, "strandline"), true
 }
