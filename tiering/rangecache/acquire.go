@@ -75,6 +75,9 @@ func (c *Cache) pinOrJoin(keys []Key, src Source) (*entry, *pendingRange, error)
 		return nil, nil, ErrClosed
 	}
 	e, p := c.findLocked(keys[0]), c.pending[keys[0]]
+	if file := c.files.entries[keys[0]]; file != nil && !c.mayPinLocked(e) {
+		e = file
+	}
 	switch {
 	case p != nil:
 		c.counts.hits.Add(1)
@@ -90,6 +93,9 @@ func (c *Cache) pinOrJoin(keys []Key, src Source) (*entry, *pendingRange, error)
 	case e.unverified:
 		c.counts.hits.Add(1)
 		p = c.startVerifyingLocked(e)
+	case !c.mayPinLocked(e):
+		c.counts.hits.Add(1)
+		p = c.startMovingToFileLocked(e)
 	default:
 		c.counts.hits.Add(1)
 		c.noteRequestLocked(e)

@@ -96,6 +96,7 @@ type Cache struct {
 	jobs          sync.WaitGroup
 	prefetchSlots chan struct{} // semaphore for running prefetches
 	bypassSlots   chan struct{} // semaphore for reads that bypass the cache
+	noRoomSlots   chan struct{} // semaphore for downloads while both levels are full
 	counts        counters
 
 	mu     sync.Mutex
@@ -126,6 +127,7 @@ func Open(cfg Config) (*Cache, error) {
 		lock:          lock,
 		prefetchSlots: make(chan struct{}, cfg.PrefetchLimit),
 		bypassSlots:   make(chan struct{}, concurrentBypassReadsMax),
+		noRoomSlots:   make(chan struct{}, downloadsWithoutRoomMax),
 		pending:       make(map[Key]*pendingRange),
 		history:       newHistory(cfg.LimitBytes),
 	}

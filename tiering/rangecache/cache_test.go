@@ -29,7 +29,7 @@ const (
 	testLimit = MinLimitBytes
 	// memoryChunks fit in the memory, and keptChunks of them may be needed by readers.
 	memoryChunks = testLimit / chunk
-	keptChunks   = memoryChunks / 16 * 15
+	keptChunks   = memoryChunks / 4 * 3
 )
 
 // object is a Source over bytes that a function gives.

@@ -30,6 +30,8 @@
 //     MemoryLimitBytes. Only Bypass takes other memory. Trim frees idle ranges.
 //   - C11 A download takes memory for one range at a time, and only while its Source
 //     delivers. So a download that waits for memory never holds any.
+//   - C12 While the disk takes files, readers cannot hold all the memory. They get files instead, so clients
+//     that take no responses stop no download.
 //
 // Goroutines: one per download, queued or running, and one per file that is being written
 // or verified. Close cancels them and waits.

@@ -5,10 +5,14 @@ import (
 	"errors"
 	"io"
 	"math/rand/v2"
+	"slices"
 
 	"strandline/internal/backoff"
 	"strandline/internal/chans"
 )
+
+// downloadsWithoutRoomMax bounds the concurrent downloads while both the memory and the disk are full.
+const downloadsWithoutRoomMax = 4
 
 // download brings adjacent ranges in with one request. Cache.mu guards isStalled.
 type download struct {
@@ -68,6 +72,21 @@ func (c *Cache) planDownloadLocked(keys []Key) []*pendingRange {
 func (c *Cache) downloadWithRetries(run []*pendingRange, src Source) {
 	ctx, cancel := context.WithTimeout(c.ctx, c.cfg.FillTimeout)
 	defer cancel()
+	if c.hasNoRoom(run[0]) {
+		// Most of these ranges would be dropped unread, and asked for again at once. So only a few
+		// are requested at a time, and only those that a reader still waits for.
+		select {
+		case c.noRoomSlots <- struct{}{}:
+			defer func() { <-c.noRoomSlots }()
+		case <-ctx.Done():
+			c.fail(run, context.Cause(ctx))
+			return
+		}
+		if !c.hasWaiters(run) {
+			c.fail(run, errNoSpace)
+			return
+		}
+	}
 	for failures := 0; ; {
 		n, err := c.downloadOnce(ctx, run, src)
 		if err == nil {
@@ -90,6 +109,19 @@ func (c *Cache) downloadWithRetries(run []*pendingRange, src Source) {
 		c.fail(run, err)
 		return
 	}
+}
+
+// hasNoRoom reports whether a range would probably fit neither in memory nor on the disk.
+func (c *Cache) hasNoRoom(p *pendingRange) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.memory.overflowRefused && !c.mayStayInMemoryLocked(memoryUsageOfRange(p.key.Bytes))
+}
+
+func (c *Cache) hasWaiters(run []*pendingRange) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.ContainsFunc(run, func(p *pendingRange) bool { return p.waiters > 0 })
 }
 
 // downloadOnce reads ranges with one call to the source and returns how many it completed.
@@ -137,6 +169,7 @@ func (c *Cache) place(p *pendingRange, buffer []byte) {
 		c.mu.Unlock()
 		file, err := c.writeFile(p.key, buffer[:p.key.Bytes])
 		c.mu.Lock()
+		c.memory.overflowRefused = err != nil
 		if err == nil {
 			c.counts.overflows.Add(1)
 			c.returnBufferLocked(buffer)

@@ -11,6 +11,8 @@ import (
 const (
 	// bufferUnitBytes divides the size of every buffer. It is a whole number of pages on all systems.
 	bufferUnitBytes = 16 << 10
+	// downloadReserveBytesMin is left to downloads even by a small limit. It holds the usual ranges.
+	downloadReserveBytesMin = 4 << 20
 	// memoryIdleTime is how long a range that was read stays in memory for other readers.
 	memoryIdleTime = 10 * time.Second
 )
@@ -23,6 +25,8 @@ type memoryLevel struct {
 	downloadingBytes int64
 	// copyingBytes is the size of the entries that are being written to files.
 	copyingBytes int64
+	// overflowRefused is set if the disk did not take the last range that overflowed.
+	overflowRefused bool
 	// freed is closed when memory may have become available. It is nil while no download waits.
 	freed chan struct{}
 }
@@ -45,10 +49,46 @@ func (c *Cache) ReadAheadRoomBytes() int64 {
 	return max(limit-c.memory.pinnedReadBytes, limit/3)
 }
 
-// mayStayInMemoryLocked reports whether a downloaded range fits beside those that readers
-// need. A sixteenth of the memory is left to downloads, so that they always make progress.
+// readersLimitBytes is how much memory readers may need or hold. The rest is left to downloads (C12).
+func (c *Cache) readersLimitBytes() int64 {
+	limit := c.cfg.MemoryLimitBytes
+	return limit - max(limit/16, min(limit/4, downloadReserveBytesMin))
+}
+
+// mayStayInMemoryLocked reports whether a downloaded range fits beside those that readers need.
 func (c *Cache) mayStayInMemoryLocked(size int64) bool {
-	return c.memory.neededBytes()+size <= c.cfg.MemoryLimitBytes/16*15
+	return c.memory.neededBytes()+size <= c.readersLimitBytes()
+}
+
+// mayPinLocked reports whether a reader may hold a cached range where it is (C12).
+func (c *Cache) mayPinLocked(e *entry) bool {
+	return !e.inMemory() || e.pins > 0 || c.memory.pinnedBytes+e.size <= c.readersLimitBytes()
+}
+
+// startMovingToFileLocked replaces a range in memory with a file. Readers wait for that as for a
+// download. If the disk takes no file, they get the memory.
+func (c *Cache) startMovingToFileLocked(e *entry) *pendingRange {
+	p := c.addPendingLocked(e.key, newDownload())
+	e.copying = true
+	e.addPins(1)
+	c.jobs.Go(func() {
+		defer c.unpin(e)
+		file, err := c.writeFile(e.key, e.buffer[:e.key.Bytes])
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		e.copying = false
+		if err != nil {
+			c.completeLocked(p, e)
+			return
+		}
+		c.counts.overflows.Add(1)
+		c.files.add(file)
+		c.completeLocked(p, file)
+		if !e.removed {
+			e.remove()
+		}
+	})
+	return p
 }
 
 // takeBuffer returns memory for the download of a range (C10), and waits for it if needed.

@@ -140,6 +140,45 @@ func TestWhatMemoryCannotKeepOverflowsToFiles(t *testing.T) {
 	})
 }
 
+// C12: the ranges are in memory before the clients that take no responses ask for them.
+func TestHoldingCachedRangesStopsNoDownload(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, o := open(t, disktest.NewCrash(1)), newObject(1)
+		replay(t, c, o, 0, memoryChunks)
+		held := hold(t, c, o, o.keys(0, memoryChunks))
+		require.EqualValues(t, memoryChunks, o.opens.Load())
+		require.Equal(t, 10, replay(t, c, o, 100, 10))
+		require.Len(t, held, memoryChunks)
+		for i, r := range held {
+			requireContent(t, o, o.keys(i, 1)[0], r)
+		}
+		release(held)
+	})
+}
+
+func TestWithoutRoomNothingIsDownloadedForNobody(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, o := open(t, unwritable()), newObject(1)
+		c.Prefetch(o.keys(0, memoryChunks), o)
+		synctest.Wait()
+		o.opened = func(int64, int64) error { time.Sleep(time.Second); return nil } // on the fake clock
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
+		defer cancel()
+		var readers sync.WaitGroup
+		for i := range 50 {
+			c.Prefetch(o.keys(200+i, 1), o)
+			readers.Go(func() {
+				if _, err := c.Acquire(ctx, o.keys(100+i, 1), o); err == nil {
+					t.Error("the reader did not give up")
+				}
+			})
+		}
+		readers.Wait()
+		time.Sleep(time.Minute)
+		require.EqualValues(t, 1+downloadsWithoutRoomMax, o.opens.Load())
+	})
+}
+
 func TestWaitsForMemoryOnlyWithNothingInHand(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, o := open(t, unwritable()), newObject(1)

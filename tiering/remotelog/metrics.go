@@ -27,7 +27,7 @@ func (l *Log) Collectors() []prometheus.Collector {
 			Name: "strandline_remote_bad_objects", Help: "Remote objects that a reader or tier verify found damaged or missing, and that have not been read successfully since. Several brokers may count the same object.",
 		}, func() float64 { return float64(len(l.BadObjects())) }),
 		counter("strandline_remote_read_ahead_chunks_total", "Chunks prefetched for sequential readers.", &c.aheadChunks),
-		counter("strandline_remote_read_ahead_denied_total", "Chunks that were read while the broker's budget kept the reader's read-ahead small.", &c.aheadDenied),
+		counter("strandline_remote_read_ahead_denied_total", "Chunks that were read while the broker's budget kept the reader's read-ahead below half of what it could use.", &c.aheadDenied),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "strandline_remote_read_ahead_bytes", Help: "Bytes asked for ahead of readers and not yet read. The budget is three quarters of remote.cache.memory.bytes.",
 		}, func() float64 { return float64(l.readers.readAheadBytesInUse()) }),

@@ -119,7 +119,7 @@ func (l *Log) advanceReader(rd *reader, read partition.RemoteRead, got readResul
 	switch {
 	case !more:
 		share.demand = min(share.demand, share.held)
-	case window < share.demand:
+	case window < share.demand/2:
 		l.counts.aheadDenied.Add((int64(got.slice.Bytes) + chunk - 1) / chunk)
 	}
 	return share
