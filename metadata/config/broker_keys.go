@@ -168,7 +168,7 @@ func storeKeys() []Key {
 			"Key that encrypts every write: the ARN of an AWS KMS key, the resource name of a Google Cloud KMS key, or the name of an Azure encryption scope. If not set, the bucket's default applies.").notInKafka(),
 		defineKey("remote.store.part.size.bytes", Long, "16777216", atLeast(5<<20), "Size of the parts of an upload to S3 or Azure.").notInKafka(),
 		defineKey("remote.store.request.timeout.ms", Long, "30000", atLeast(1), "How long one call to the store may take.").notInKafka(),
-		defineKey("remote.cache.dir", String, "./data/cache", notEmpty{}, "Directory that caches data that is read from the tier repeatedly, or that finds no room in remote.cache.memory.bytes.").notInKafka(),
+		defineKey("remote.cache.dir", String, "./data/cache", notEmpty{}, "Directory that caches data from the tier that is read repeatedly or very slowly, or that finds no room in remote.cache.memory.bytes.").notInKafka(),
 		defineKey("remote.cache.memory.bytes", Long, "268435456", atLeast(4<<20), "Memory for data read from the tier, shared by all readers and freed when they are idle. It is raised to 4 chunks (remote.chunk.size.bytes) if it holds fewer.").notInKafka(),
 		defineKey("remote.cache.size.bytes", Long, gib, atLeast(4<<20), "Hard limit of the cache directory. It must hold at least 4 chunks (remote.chunk.size.bytes).").notInKafka(),
 		defineKey("remote.chunk.size.bytes", Long, "1048576", atLeast(4<<10), "Unit in which remote data is read and cached. It is rounded up to whole MiB, because each checksum covers one MiB.").notInKafka(),

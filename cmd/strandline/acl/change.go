@@ -43,8 +43,8 @@ The presets grant these rights:
                   ids G-N and G-N-*`
 
 const revokeHelp = `Delete the ACLs that "acl grant" with the same flags creates, or with --all every
-ACL of a principal. The command fails if it finds none of them. Even then, an
-unfinished "tier recover" no longer brings them back.
+ACL of a principal. The command fails if it finds none of them. An unfinished
+"tier recover" does not restore the matching ACLs, even after that failure.
 
 Other ACLs may still give the same right, such as those with a prefix or for User:*.
 
