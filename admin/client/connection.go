@@ -126,7 +126,8 @@ func (conn *Connection) dial(ctx context.Context, _, address string) (_ net.Conn
 		return nil, conn.handleDialError(ctx, address, err)
 	}
 	id := *cmp.Or(meta.ClusterID, new(string))
-	if c.cluster.first.CompareAndSwap(nil, &id); c.cluster.id() != id {
+	c.cluster.first.CompareAndSwap(nil, &id)
+	if c.cluster.id() != id {
 		_ = socket.Close()
 		err = &ExplainedError{Err: fmt.Errorf("the broker at %s belongs to cluster %s, but %s answered as cluster %s; check -b and the broker's advertised.listeners",
 			address, output.SafeName(id), c.Bootstrap, output.SafeName(c.cluster.id()))}

@@ -43,7 +43,8 @@ func (c *Flags) peerCredentials(peer.Endpoint) (creds peer.Credentials, controll
 // DoAdminRequest sends a request to an admin listener. The request's context bounds it.
 func (c *Flags) DoAdminRequest(req *http.Request) (*http.Response, error) {
 	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DialContext: clientauth.DialHost, DisableKeepAlives: true}
-	if s := c.security; req.URL.Scheme == "https" {
+	s := c.security
+	if req.URL.Scheme == "https" {
 		if s.Stores != nil {
 			transport.TLSClientConfig = s.Stores.ClientConfig(req.URL.Hostname())
 		}

@@ -46,7 +46,8 @@ func (b *brokerTracker) recordSecurityFailure(address string, err error, seeds [
 	if b.refusals == nil {
 		b.refusals = map[string]error{}
 	}
-	if b.refusals[address] = err; len(b.listed) > 0 {
+	b.refusals[address] = err
+	if len(b.listed) > 0 {
 		seeds = b.listed
 	}
 	return !slices.ContainsFunc(seeds, func(seed string) bool { return b.refusals[withDefaultPort(seed)] == nil })

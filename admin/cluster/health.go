@@ -193,7 +193,8 @@ func ElectCommandArgs(offline []report.Partition) (args string) {
 			without = append(without, c.Broker)
 		}
 	}
-	if slices.Sort(without); len(without) > 0 {
+	slices.Sort(without)
+	if len(without) > 0 {
 		args += " --without " + output.IDList(slices.Compact(without))
 	}
 	return args

@@ -221,7 +221,8 @@ func TestANullLeavesAnotherValueOfItsKeyInPlace(t *testing.T) {
 func TestNoEmptyValueSilentlyBecomesTheDefault(t *testing.T) {
 	for _, k := range config.BrokerKeys() {
 		b, warnings, _, err := Parse(Sources{Sets: []string{k.Name + "="}})
-		if _, applied := b.Static[k.Name]; err == nil && k.Effect == config.Effective {
+		_, applied := b.Static[k.Name]
+		if err == nil && k.Effect == config.Effective {
 			require.Equal(t, applied || k.Name == "broker.rack", len(warnings) == 0, k.Name)
 		}
 	}

@@ -124,7 +124,8 @@ func FindAbandoned(ctx context.Context, conn *client.Connection, wait time.Durat
 			continue // skip the group of an Iceberg table writer: it never has members, and lag between its commits is normal
 		}
 		for _, o := range g.Offsets {
-			if at := (topicPartition{o.Topic, o.Partition}); g.State == "Empty" && o.Lag.N > 0 {
+			at := topicPartition{o.Topic, o.Partition}
+			if g.State == "Empty" && o.Lag.N > 0 {
 				readers[at] = append(readers[at], g.Group)
 				partitions.Add(o.Topic, o.Partition)
 			}

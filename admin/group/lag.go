@@ -100,7 +100,8 @@ func AddLag(ctx context.Context, conn *client.Connection, wait time.Duration, gr
 		if g.IsShare() {
 			g.setShareGroupLag(starts[g.Group].Lag)
 		}
-		if g.Members = members[g.Group]; len(reads[g.Group]) > 0 {
+		g.Members = members[g.Group]
+		if len(reads[g.Group]) > 0 {
 			g.Uncommitted, g.UncommittedErr = uncommitted[g.Group], unknown
 		}
 	}
@@ -112,7 +113,8 @@ func membersOf(ctx context.Context, conn *client.Connection, wait time.Duration,
 	members := map[string][]Member{}
 	var listed []Group
 	for _, g := range groups {
-		if members[g.Group] = g.Members; g.Members == nil && g.Error == "" && g.State != "Empty" {
+		members[g.Group] = g.Members
+		if g.Members == nil && g.Error == "" && g.State != "Empty" {
 			listed = append(listed, g)
 		}
 	}

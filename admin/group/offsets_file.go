@@ -136,7 +136,8 @@ func parseJSONOffsets(text string) (entries []offsetsFileEntry, err error) {
 		}
 		for _, j := range value.Partitions {
 			e, err := parseOffsetsFileEntry(cmp.Or(j.Group, value.Group), cmp.Or(j.Topic, value.Topic), j.Partition.String(), cmp.Or(j.NewOffset, j.Offset, j.CommittedOffset).String())
-			if e.place = fmt.Sprint("entry ", len(entries)+1); err != nil {
+			e.place = fmt.Sprint("entry ", len(entries)+1)
+			if err != nil {
 				return nil, fmt.Errorf("%s: %w", e.place, err)
 			}
 			entries = append(entries, e)

@@ -226,7 +226,8 @@ func (f *ResetOptions) Run(ctx context.Context, group string, commit bool) (resu
 	case rule.partitions == nil && !f.AllTopics:
 		return result, usage.Errorf("give --topic or --all-topics")
 	}
-	if result, err = rule.run(ctx, f.Flags, group, commit); len(set) > 0 {
+	result, err = rule.run(ctx, f.Flags, group, commit)
+	if len(set) > 0 {
 		result.Skipped = nil // the user chose the partitions with --topic, so do not report the others
 	}
 	return result, err
@@ -244,7 +245,8 @@ func (r *resetRule) run(ctx context.Context, c *client.Flags, group string, comm
 				return err
 			}
 		}
-		if result.Offsets = planned; commit {
+		result.Offsets = planned
+		if commit {
 			result.Offsets, result.Failed, err = r.execute(ctx, conn, group, planned)
 		}
 		return err

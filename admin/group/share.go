@@ -146,7 +146,8 @@ func (d *Group) setQueues(queues report.Queues) {
 		if q == nil {
 			continue
 		}
-		if o.Queue = &q.QueueWork; q.Lag == nil {
+		o.Queue = &q.QueueWork
+		if q.Lag == nil {
 			d.QueueError = fmt.Sprintf("the leader of topic %s partition %d does not answer; see `strandline cluster status`", output.SafeName(o.Topic), o.Partition)
 		}
 		if age := q.OldestAgeMs; age != nil {
@@ -163,7 +164,8 @@ func (d *Group) setQueues(queues report.Queues) {
 		sum.Dropped += q.Dropped
 		sum.DeadLetterError, sum.SaveError = cmp.Or(sum.DeadLetterError, q.DeadLetterError), cmp.Or(sum.SaveError, q.SaveError)
 	}
-	if d.Queue = sum; d.Age().Ms.OK {
+	d.Queue = sum
+	if d.Age().Ms.OK {
 		sum.OldestAgeMs = new(d.Age().Ms.N)
 	}
 }

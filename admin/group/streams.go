@@ -36,7 +36,8 @@ func describeStreamsGroups(ctx context.Context, conn *client.Connection, describ
 	// Look up the coordinators here, because kgo does not route StreamsGroupDescribe requests to them.
 	byCoordinator := map[Coordinator][]string{}
 	for name, c := range conn.Admin().FindGroupCoordinators(ctx, names...) {
-		if at := (Coordinator{c.NodeID, c.Host, c.Port}); c.Err == nil {
+		at := Coordinator{c.NodeID, c.Host, c.Port}
+		if c.Err == nil {
 			byCoordinator[at] = append(byCoordinator[at], name)
 		} else {
 			refused[name] = client.GroupError(name, c.Err, "")

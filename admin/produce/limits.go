@@ -140,7 +140,8 @@ func (p *BatchLimiter) NeedsFlushBefore(r *kgo.Record) bool {
 	size, limit := recordBytes(r), p.maxSafeBatchBytes()
 	alone := p.MayRefuse(r)
 	flush := alone || p.alone || limit < p.ClientBatchLimit() && batchOverhead+p.unflushed+size > limit
-	if p.alone = alone; flush {
+	p.alone = alone
+	if flush {
 		p.unflushed = 0
 	}
 	p.unflushed += size

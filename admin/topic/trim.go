@@ -85,11 +85,13 @@ func (b logBounds) newStartOffset(before client.Position) (offset int64, note st
 			return 0, "", client.KafkaErrorf(kerr.OffsetOutOfRange, "offset %d is past the end of the log, which is %d; `--before end` deletes every record", offset, b.end)
 		}
 	case client.AtTime:
-		if offset = min(b.byTime.N, b.end); !b.byTime.OK {
+		offset = min(b.byTime.N, b.end)
+		if !b.byTime.OK {
 			offset, note = b.end, "no record is that new, so the log becomes empty"
 		}
 	case client.AtLatest:
-		if offset = stable; stable < b.end {
+		offset = stable
+		if stable < b.end {
 			note = "the records from the start of an open transaction on stay"
 		}
 	}
@@ -189,7 +191,8 @@ func (p TrimPlan) unconsumedRecordWarnings(groups []group.Group) (warnings []str
 	for _, g := range groups {
 		var n int64
 		for _, o := range g.Offsets {
-			if c := cuts[o.Partition]; o.Topic == p.Topic && o.Committed.OK {
+			c := cuts[o.Partition]
+			if o.Topic == p.Topic && o.Committed.OK {
 				n += max(c.New-max(c.Old, o.Committed.N), 0)
 			}
 		}

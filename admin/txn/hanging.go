@@ -106,7 +106,8 @@ func (c PartitionFilter) OpenTxns(ctx context.Context, conn *client.Connection) 
 		if p.Topic == cluster.TransactionsTopic || c.Partition >= 0 && p.Partition != c.Partition || c.Leader >= 0 && p.Leader != c.Leader {
 			return
 		}
-		if chosen.Add(p.Topic, p.Partition); p.Leader < 0 {
+		chosen.Add(p.Topic, p.Partition)
+		if p.Leader < 0 {
 			err = &client.KafkaError{Kafka: kerr.LeaderNotAvailable, Sentence: fmt.Sprintf("topic %s partition %d has no leader; see `strandline cluster status`", p.Topic, p.Partition)}
 		}
 	})

@@ -44,7 +44,8 @@ func WithCoordinatorRetries(ctx context.Context, c *client.Flags, do func(contex
 				return cmp.Or(last, err)
 			}
 			passing := errors.Is(err, kerr.CoordinatorLoadInProgress) || errors.Is(err, kerr.NotCoordinator) || errors.Is(err, kerr.ConcurrentTransactions)
-			if last = err; !passing || !client.Pause(ctx, client.RetryPause/2) {
+			last = err
+			if !passing || !client.Pause(ctx, client.RetryPause/2) {
 				return err
 			}
 		}

@@ -25,7 +25,8 @@ func Millis(ms int64) string {
 		if n == 1 && u.name == "days" {
 			u.name = "day"
 		}
-		if ms %= u.ms; n > 0 {
+		ms %= u.ms
+		if n > 0 {
 			parts = append(parts, fmt.Sprintf("%d %s", n, u.name))
 		}
 		if second {

@@ -165,8 +165,11 @@ func (h *Handler) appendAllBatches(p *produceState, img *image.Image, diskFullPa
 			if p.shouldForward(img, topic, result.Partition) {
 				p.prepareForward(topic, at, records, full)
 				full = nil
-			} else if p.call.forwardStream.WaitForPendingBatches(tp); full == nil {
-				at.ack, full = h.appendAsLeader(p, topic, records, at)
+			} else {
+				p.call.forwardStream.WaitForPendingBatches(tp)
+				if full == nil {
+					at.ack, full = h.appendAsLeader(p, topic, records, at)
+				}
 			}
 			if full != nil {
 				held = append(held, batchAwaitingDiskSpace{produce: p, at: at, topic: topic, records: bytes.Clone(records), cause: full})

@@ -45,7 +45,8 @@ func (p *produceState) prepareForward(topic *image.Topic, at partitionAck, recor
 	case out.code == codeNone && !p.hasValidAcks():
 		out = outcome{code: codeInvalidRequiredAcks}
 	}
-	if result.ErrorCode, result.ErrorMessage = out.code, out.text; out.code != codeNone || len(records) == 0 {
+	result.ErrorCode, result.ErrorMessage = out.code, out.text
+	if out.code != codeNone || len(records) == 0 {
 		return
 	}
 	prepared, err := hosted.Prepare(partition.AppendRequest{Records: records, MessageSet: set, Origin: partition.FromClient})
@@ -96,7 +97,8 @@ func (p *produceState) requestSize() (s forward.RequestSize) {
 		for _, part := range p.req.Topics[i].Partitions {
 			bytes := len(part.Records)
 			records, timestamp, _ := peekBatch(part.Records)
-			if s.Records, s.Bytes = s.Records+records, s.Bytes+bytes; bytes > s.LargestBatch {
+			s.Records, s.Bytes = s.Records+records, s.Bytes+bytes
+			if bytes > s.LargestBatch {
 				s.LargestBatch, s.Timestamp = bytes, time.UnixMilli(timestamp)
 			}
 			s.Large = s.Large || traffic.IsLargeBatch(bytes, records)
@@ -182,7 +184,8 @@ func (s *forwardSession) Append(ctx context.Context, receiver cluster.BrokerID, 
 		w.Batches[i].Records = nil
 	}
 	p.detachFromRequestBuffer()
-	if p.queueForDiskSpace(held); w.Acks == 0 { // with acks=0, batches do not wait for disk space
+	p.queueForDiskSpace(held)
+	if w.Acks == 0 { // with acks=0, batches do not wait for disk space
 		s.conn.holds.refuseAll()
 	}
 	return func() (results []forward.Result) {

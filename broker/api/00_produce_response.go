@@ -131,7 +131,8 @@ func (p *produceState) awaitAcks(ctx context.Context) error {
 		case <-p.pendingAcks[i].ack.Done():
 			i++
 		case <-timer.C:
-			if late = true; !time.Now().Before(p.deadline) {
+			late = true
+			if !time.Now().Before(p.deadline) {
 				return nil
 			}
 			timer.Reset(min(time.Until(p.deadline), time.Second))

@@ -64,7 +64,8 @@ func (h *Handler) verifyTxn(ctx context.Context, p *produceState, img *image.Ima
 	v := txnroute.Verification{ProducerID: first.ProducerID, ProducerEpoch: first.ProducerEpoch, Add: first.Adds}
 	asked := batches[:0]
 	for _, b := range batches {
-		if b.refusal = refusal; refusal.code == codeNone {
+		b.refusal = refusal
+		if refusal.code == codeNone {
 			h.beginVerification(b)
 		}
 		if b.guard.Needed() {

@@ -100,7 +100,8 @@ func (h *Handler) fetch(_ context.Context, c call, out *wire.Out) (DeferredRespo
 	}
 	f.meter = h.trafficCounter(c, cmp.Or(c.from.Zone, f.req.Rack))
 	f.call.detachFromRequestBuffer()
-	if f.prepare(); f.code != codeNone {
+	f.prepare()
+	if f.code != codeNone {
 		c.Quota.ChargeRequestTime()
 		f.writeResponse(out)
 		f.returnToPool()

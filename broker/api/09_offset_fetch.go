@@ -153,7 +153,8 @@ func allTopicOffsets(img *image.Image, version int16, offsets []group.FetchedOff
 		for _, o := range rest[:n] {
 			t.Partitions = append(t.Partitions, toOffsetFetchPartition(o))
 		}
-		if rest = rest[n:]; known || version < 10 {
+		rest = rest[n:]
+		if known || version < 10 {
 			topics = append(topics, t)
 		}
 	}

@@ -56,7 +56,8 @@ func (h *Handler) findCoordinator(ctx context.Context, c call, req *kmsg.FindCoo
 			o = deniedOutcome(denials[i])
 		} else if o.code == codeNone {
 			e, o.code = h.coordinatorOf(img, c, kind, key)
-			if o.text = coordinatorErrorMessage(o.code); req.Version >= 4 && kind >= coordinatorGroup && kind <= coordinatorShare {
+			o.text = coordinatorErrorMessage(o.code)
+			if req.Version >= 4 && kind >= coordinatorGroup && kind <= coordinatorShare {
 				o.text = kmsg.StringPtr("")
 			}
 		}

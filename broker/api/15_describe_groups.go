@@ -33,7 +33,8 @@ func (h *Handler) describeGroups(ctx context.Context, c call, req *kmsg.Describe
 				g.AuthorizedOperations = h.authorizedOperations(c, groupOperations, access.Group, id)
 			}
 		case errors.Is(err, group.ErrGroupIDNotFound):
-			if g.State = string(group.Dead); req.Version >= 6 {
+			g.State = string(group.Dead)
+			if req.Version >= 6 {
 				g.ErrorCode, g.ErrorMessage = codeOf(err), kmsg.StringPtr(fmt.Sprintf("Group %s not found.", id))
 			} else if req.IncludeAuthorizedOperations {
 				g.AuthorizedOperations = h.authorizedOperations(c, groupOperations, access.Group, id)

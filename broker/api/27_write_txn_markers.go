@@ -43,7 +43,8 @@ func (h *Handler) writeTxnMarkers(ctx context.Context, c call, req *kmsg.WriteTx
 					continue
 				}
 				ack, code := h.writeMarker(t.Topic, index, marker)
-				if results[i].Partition, results[i].ErrorCode = index, code; ack != nil {
+				results[i].Partition, results[i].ErrorCode = index, code
+				if ack != nil {
 					acks[&results[i].ErrorCode] = ack
 				}
 			}
@@ -64,7 +65,8 @@ func (h *Handler) writeTxnMarkers(ctx context.Context, c call, req *kmsg.WriteTx
 		case <-ack.Done():
 		case <-ctx.Done():
 		}
-		if *code = codeRequestTimedOut; !(partitionAck{ack: ack}).pending() {
+		*code = codeRequestTimedOut
+		if !(partitionAck{ack: ack}).pending() {
 			*code = codeOf(ack.Err())
 		}
 	}

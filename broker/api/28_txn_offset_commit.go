@@ -52,7 +52,8 @@ func (h *Handler) txnOffsetCommit(ctx context.Context, c call, req *kmsg.TxnOffs
 	}, commit)
 	code := h.txnCommitErrorCode(req, err)
 	for i, a := range asked {
-		if a.ErrorCode = code; i < len(res.Partitions) && err == nil {
+		a.ErrorCode = code
+		if i < len(res.Partitions) && err == nil {
 			a.ErrorCode = codeOf(res.Partitions[i])
 		}
 	}

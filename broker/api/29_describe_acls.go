@@ -17,7 +17,8 @@ func (h *Handler) describeACLs(ctx context.Context, _ call, req *kmsg.DescribeAC
 		ResourceType: req.ResourceType, ResourceName: req.ResourceName, ResourcePatternType: req.ResourcePatternType,
 		Principal: req.Principal, Host: req.Host, Operation: req.Operation, PermissionType: req.PermissionType,
 	})
-	if resp.ErrorCode, resp.ErrorMessage = o.code, o.text; o.code != codeNone {
+	resp.ErrorCode, resp.ErrorMessage = o.code, o.text
+	if o.code != codeNone {
 		return resp
 	}
 	var last access.ACL

@@ -18,7 +18,8 @@ func (h *Handler) deleteACLs(ctx context.Context, _ call, req *kmsg.DeleteACLsRe
 	checked := make([]outcome, len(req.Filters))
 	for i, f := range req.Filters {
 		filter, o := h.aclFilter(f)
-		if checked[i] = o; o.code == codeNone {
+		checked[i] = o
+		if o.code == codeNone {
 			change.DeleteACLs = append(change.DeleteACLs, filter)
 		}
 	}

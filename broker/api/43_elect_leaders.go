@@ -30,7 +30,8 @@ func (h *Handler) electLeaders(ctx context.Context, c call, req *kmsg.ElectLeade
 		topics = everyPartition(h.cfg.Cluster.Image())
 	}
 	errs, err := h.elect(ctx, request.ElectionKind(req.ElectionType), topics)
-	if resp.ErrorCode = codeOf(err); err != nil && all {
+	resp.ErrorCode = codeOf(err)
+	if err != nil && all {
 		return resp
 	}
 	for _, asked := range topics {

@@ -38,7 +38,8 @@ func mixesIPWithClient(e access.Entity) bool {
 func (h *Handler) describeClientQuotas(ctx context.Context, _ call, req *kmsg.DescribeClientQuotasRequest) *kmsg.DescribeClientQuotasResponse {
 	resp := kmsg.NewPtrDescribeClientQuotasResponse()
 	filter, o := quotaFilterOf(req)
-	if resp.ErrorCode, resp.ErrorMessage = o.code, o.text; o.code != codeNone {
+	resp.ErrorCode, resp.ErrorMessage = o.code, o.text
+	if o.code != codeNone {
 		return resp
 	}
 	resp.Entries = []kmsg.DescribeClientQuotasResponseEntry{} // the list is null only with an error

@@ -74,7 +74,8 @@ func describeConsumers(g *kmsg.ConsumerGroupDescribeResponseGroup, d consumer.De
 		out.ClientID, out.ClientHost = m.Client.ID, m.Client.Host
 		out.SubscribedTopics, out.SubscribedTopicRegex = m.SubscribedTopics, kmsg.StringPtr(m.SubscribedRegex)
 		out.Assignment.TopicPartitions, out.TargetAssignment.TopicPartitions = namedPartitions(m.Assigned), namedPartitions(m.Target)
-		if out.MemberType = memberConsumer; m.Classic {
+		out.MemberType = memberConsumer
+		if m.Classic {
 			out.MemberType = memberClassic
 		}
 		g.Members = append(g.Members, out)

@@ -60,7 +60,8 @@ func (h *Handler) shareFetch(ctx context.Context, c call, _ *wire.Out) (Deferred
 	}
 	f.acknowledge(req.ShareSessionEpoch)
 	order, err := f.session.Update(added, forgotten)
-	if f.outcome = outcomeOf(err); err == nil && !req.IsRenewAck {
+	f.outcome = outcomeOf(err)
+	if err == nil && !req.IsRenewAck {
 		f.planFetch(&req, order)
 	}
 	return f, nil
@@ -144,12 +145,14 @@ func (f *shareFetchState) Complete(ctx context.Context, out *wire.Out) error {
 	case len(f.fetch.Parts) > 0 && f.fetch.Want.Records > 0 && f.call.Quota.ChargeShareFetch(0):
 		f.session.Fetch(ctx, &f.fetch)
 	}
-	if f.awaitAcks(ctx); f.outcome.code != codeNone {
+	f.awaitAcks(ctx)
+	if f.outcome.code != codeNone {
 		f.parts = nil // no partition has records
 	}
 	bytes := 0
 	for _, p := range f.parts {
-		if bytes += p.Bytes; p.code == codeNone && p.Err != nil {
+		bytes += p.Bytes
+		if p.code == codeNone && p.Err != nil {
 			if p.code = codeOf(p.Err); p.code == codeUnknownServerError {
 				f.h.cfg.Logger.Error("share fetch failed", "error", p.Err)
 			}

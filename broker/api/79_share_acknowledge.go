@@ -94,7 +94,8 @@ func (p *sharePartition) addAcks(first, last int64, types []int8, mayRenew bool)
 	}
 	var err error
 	p.acks, err = queue.AppendAcks(p.acks, first, last, types, mayRenew)
-	if p.acked = outcomeOf(err); p.topic == nil && (err == nil || p.refusal == codeUnknownTopicID) {
+	p.acked = outcomeOf(err)
+	if p.topic == nil && (err == nil || p.refusal == codeUnknownTopicID) {
 		p.acked = outcome{code: p.refusal}
 	}
 }

@@ -59,7 +59,8 @@ func (h *Handler) describeShareGroupOffsets(ctx context.Context, c call, req *km
 				if !ok || !hasPartition(topic, p.Partition) {
 					continue
 				}
-				if p.StartOffset, p.LeaderEpoch = int64(q.Start), int32(max(q.LeaderEpoch, 0)); req.Version >= 1 && q.Start >= 0 {
+				p.StartOffset, p.LeaderEpoch = int64(q.Start), int32(max(q.LeaderEpoch, 0))
+				if req.Version >= 1 && q.Start >= 0 {
 					start, end := starts.lookUp(ctx, topic, p.Partition), ends.lookUp(ctx, topic, p.Partition)
 					lags = append(lags, func() { setLag(p, q, start, end) })
 				}
@@ -112,7 +113,8 @@ func (h *Handler) newShareOffsetsTopic(c call, img *image.Image, asked kmsg.Desc
 // setLag sets a share partition's lag, excluding records deleted from the log since its state was last saved.
 func setLag(p *shareOffsetsPartition, q group.Queue, start, end *kmsg.ListOffsetsResponseTopicPartition) {
 	p.ErrorCode = cmp.Or(end.ErrorCode, start.ErrorCode)
-	if p.ErrorMessage = defaultErrorMessage(p.ErrorCode); p.ErrorCode == codeNone {
+	p.ErrorMessage = defaultErrorMessage(p.ErrorCode)
+	if p.ErrorCode == codeNone {
 		q = queue.NewTrimmed(q, cluster.Offset(start.Offset)).Stored()
 		p.StartOffset, p.Lag = int64(q.Start), q.Lag(cluster.Offset(end.Offset))
 	}

@@ -40,7 +40,8 @@ func (h *Handler) auditChange(c call, req kmsg.Request, resp kmsg.Response) {
 
 // auditCreation logs that a Metadata request starts to create a topic.
 func (h *Handler) auditCreation(c call, topic string) {
-	if rights := h.rights(c); h.shouldAudit(c) {
+	rights := h.rights(c)
+	if h.shouldAudit(c) {
 		h.cfg.Audit.Change(rights.Caller, rights.API, "topic "+topic, "STARTED")
 	}
 }

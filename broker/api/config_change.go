@@ -94,7 +94,8 @@ func (h *Handler) changeConfigs(ctx context.Context, from call, changes []config
 				c.bad = errorOutcome(codeInvalidRequest, err.Error())
 			}
 		}
-		if out[i] = c.bad; c.bad.code == codeNone {
+		out[i] = c.bad
+		if c.bad.code == codeNone {
 			asked, at = append(asked, c.AlterConfig), append(at, i)
 		}
 	}

@@ -238,7 +238,8 @@ func TestOffsetCommit(t *testing.T) {
 		req.Group, req.MemberID, req.Generation, req.InstanceID, req.RetentionTimeMillis = "g", "m", 4, kmsg.StringPtr("i"), 5000
 		for _, topic := range []string{"nowhere", "t"} {
 			rt := kmsg.NewOffsetCommitRequestTopic()
-			if rt.Topic = topic; topic == "t" {
+			rt.Topic = topic
+			if topic == "t" {
 				rt.TopicID = id
 			} else {
 				rt.TopicID = [16]byte{9}
@@ -352,7 +353,8 @@ func TestOffsetFetch(t *testing.T) {
 			req.Topics = append(req.Topics, kmsg.OffsetFetchRequestTopic{Topic: topic, Partitions: []int32{1, 0}})
 			rg.Topics = append(rg.Topics, kmsg.OffsetFetchRequestGroupTopic{Topic: topic, TopicID: tid, Partitions: []int32{1, 0}})
 		}
-		if req.Groups = []kmsg.OffsetFetchRequestGroup{rg}; version < 8 {
+		req.Groups = []kmsg.OffsetFetchRequestGroup{rg}
+		if version < 8 {
 			req.Groups = nil
 		} else {
 			req.Topics = nil
@@ -369,7 +371,8 @@ func TestOffsetFetch(t *testing.T) {
 		for _, topic := range resp.Groups[0].Topics {
 			name := topic.Topic
 			if version >= 10 {
-				if name = "nowhere"; topic.TopicID == id {
+				name = "nowhere"
+				if topic.TopicID == id {
 					name = "t"
 				}
 			}

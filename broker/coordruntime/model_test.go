@@ -143,7 +143,8 @@ func (s *sim) event(l *simLog) {
 		l.set(func() { l.auto = !l.auto })
 	case p < 66:
 		l.set(func() {
-			if l.refuse = nil; s.rng.IntN(2) == 0 {
+			l.refuse = nil
+			if s.rng.IntN(2) == 0 {
 				l.refuse = errRefused
 			}
 		})

@@ -132,7 +132,8 @@ func (v *view) removePending(b *store.WriteBatch, producer cluster.ProducerID, d
 			delete(p.keys, string(record.ViewKey))
 		}
 	}
-	if p.open[producer], p.changed = kept, true; kept == nil {
+	p.open[producer], p.changed = kept, true
+	if kept == nil {
 		delete(p.open, producer)
 	}
 }

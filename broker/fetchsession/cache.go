@@ -149,7 +149,8 @@ func (c *Cache) Create(now time.Time, h Header, partitionCount int, fill func(ad
 	fill(func(a PartitionRequest, topic string, said PartitionResult) {
 		p := s.add(a)
 		p.Topic = topic
-		if p.sent = said.offsets(); said.Failed {
+		p.sent = said.offsets()
+		if said.Failed {
 			p.sent = unsentOffsets
 		}
 	})

@@ -78,7 +78,8 @@ func TestTheIndexStaysTrue(t *testing.T) {
 						forget = append(forget, a.Key)
 					}
 					_, ok, err := c.Begin(now, h, asks(rng.IntN(14)), forget)
-					if epochs[id]++; err != nil || !ok {
+					epochs[id]++
+					if err != nil || !ok {
 						delete(epochs, id)
 					}
 					break

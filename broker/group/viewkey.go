@@ -127,7 +127,8 @@ func appendPrefix[T stringOrBytes](dst []byte, kind ViewKind, group T) []byte {
 
 func appendEscaped[T stringOrBytes](dst []byte, s T) []byte {
 	for i := range len(s) {
-		if dst = append(dst, s[i]); s[i] == 0 {
+		dst = append(dst, s[i])
+		if s[i] == 0 {
 			dst = append(dst, 0xff)
 		}
 	}

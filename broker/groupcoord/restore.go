@@ -19,7 +19,8 @@ func (g *Groups) Restore(ctx context.Context, groupID string, offsets []group.Co
 		var missing []group.CommitPartition
 		for _, o := range offsets {
 			_, has, readErr := s.reader.Get(group.OffsetKey(groupID, o.Topic, o.Partition).ViewKey())
-			if err = errors.Join(err, readErr); !has {
+			err = errors.Join(err, readErr)
+			if !has {
 				missing = append(missing, o)
 			}
 		}

@@ -155,7 +155,8 @@ func (l *Lifecycle) mustDropLease() bool {
 }
 
 func (l *Lifecycle) dropLeaseIfDiskHung() {
-	if s := l.lease.Load(); l.mustDropLease() {
+	s := l.lease.Load()
+	if l.mustDropLease() {
 		now := time.Now()
 		l.lease.Store(&lease{session: s.session, sessionEnd: earlier(s.sessionEnd, now), timeout: s.timeout, until: earlier(s.until, now)})
 	}

@@ -120,7 +120,8 @@ func (u *unmatchedRecords) decide(r keyAt, committed bool) {
 		offsets = offsets[1:]
 	}
 	u.tracked += len(offsets)
-	if u.byKey[r.key] = offsets; len(offsets) == 0 {
+	u.byKey[r.key] = offsets
+	if len(offsets) == 0 {
 		delete(u.byKey, r.key)
 	}
 }

@@ -45,7 +45,8 @@ func (g GroupCopy) Status(chosen func(topic string) bool) GroupStatus {
 			continue
 		}
 		s.Partitions++
-		if stored, ok := g.Stored[p]; g.Moved[p] {
+		stored, ok := g.Stored[p]
+		if g.Moved[p] {
 			s.State = GroupMoved
 		} else if !ok || stored != o {
 			s.Behind++

@@ -191,7 +191,8 @@ func (c *Coordinator) FailOver(ctx context.Context, req PromotionRequest) (p mir
 	}
 	o.States, _ = c.states(ctx, req.Mirror)
 	p = req.plan(img, o, append([]mirror.GroupStatus{}, last.Groups...))
-	if p.Notes = slices.Concat(o.AbortedTransactions(), p.Notes, last.Problems, last.Notes); !req.Execute {
+	p.Notes = slices.Concat(o.AbortedTransactions(), p.Notes, last.Problems, last.Notes)
+	if !req.Execute {
 		return p, nil
 	}
 	ctx = context.WithoutCancel(ctx)

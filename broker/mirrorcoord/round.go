@@ -189,9 +189,13 @@ func (r *round) copyACLs(ctx context.Context, img *image.Image, newTopics []stri
 	r.aclsCompared, r.aclNotes = true, plan.Notes
 	req := request.CopyMirrorACLs{Mirror: r.settings.Name, Remove: plan.Remove}
 	for _, a := range plan.Add {
-		if err := r.cfg.CheckACL(a); err == nil {
+		err := r.cfg.CheckACL(a)
+		if err == nil {
 			req.Add = append(req.Add, a)
-		} else if r.reportUntilFullRound(mirror.Finding("acl-is-refused", "this cluster refuses the ACL (%s): %v", a, err)); a.Permission != access.Allow {
+			continue
+		}
+		r.reportUntilFullRound(mirror.Finding("acl-is-refused", "this cluster refuses the ACL (%s): %v", a, err))
+		if a.Permission != access.Allow {
 			return errors.New("a denial was refused")
 		}
 	}
@@ -209,7 +213,8 @@ func (r *round) aclScope(img *image.Image, newTopics []string) mirror.ACLScope {
 		Exists: func(a access.ACL) bool { return slices.Contains(img.Access().Find(access.Filter{ACL: a}), a) },
 	}
 	for t := range img.Topics() {
-		if _, promoted := slices.BinarySearch(s.Promoted, t.Name); t.Mirror() == name {
+		_, promoted := slices.BinarySearch(s.Promoted, t.Name)
+		if t.Mirror() == name {
 			s.Mirrored = append(s.Mirrored, t.Name)
 		} else if !promoted && !t.Internal {
 			s.Foreign = append(s.Foreign, t.Name)

@@ -285,7 +285,8 @@ func (p *Partition) Sweep() (next time.Time, err error) {
 		p.log.Producers().SetExpiration(settings.ProducerIDExpiration)
 		p.log.Producers().Expire(now)
 		next = p.log.log.Load().NextDue()
-		if p.verifications.Expire(now.Add(-verificationTTL)); p.verifications.Len() > 0 {
+		p.verifications.Expire(now.Add(-verificationTTL))
+		if p.verifications.Len() > 0 {
 			next = due.Earliest(next, now.Add(time.Minute))
 		}
 	}

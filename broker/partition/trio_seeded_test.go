@@ -177,7 +177,8 @@ func (s *storm) check() {
 	synctest.Wait()
 	for ack, b := range s.waiting {
 		if answered(ack) {
-			if delete(s.waiting, ack); ack.Err() == nil {
+			delete(s.waiting, ack)
+			if ack.Err() == nil {
 				s.acked = append(s.acked, b)
 			}
 		}

@@ -171,7 +171,8 @@ func (c *trio) setISR(isr ...cluster.BrokerID) {
 }
 
 func (c *trio) elect(leader cluster.BrokerID, isr ...cluster.BrokerID) {
-	if c.state.SameLeaderEpochs++; !c.state.Bucket || leader != c.state.Leader {
+	c.state.SameLeaderEpochs++
+	if !c.state.Bucket || leader != c.state.Leader {
 		c.state.SameLeaderEpochs = 0
 	}
 	c.state.Leader = leader
@@ -219,7 +220,8 @@ func (c *trio) ask(m *member, maxBytes int) {
 func (c *trio) fetch(rounds int, members ...*member) {
 	for range rounds {
 		for _, m := range members {
-			if c.ask(m, 1<<20); m.arrive != nil {
+			c.ask(m, 1<<20)
+			if m.arrive != nil {
 				require.NoError(c.t, m.arrive())
 			}
 		}

@@ -108,7 +108,8 @@ func (t *acquisition) acquireBatch(first, end cluster.Offset) bool {
 	if t.newRecordsMax <= 0 {
 		return false
 	}
-	if t.hardLimit = min(t.hardLimit, t.taken+t.newRecordsMax+excessRecordLocksMax); t.exact {
+	t.hardLimit = min(t.hardLimit, t.taken+t.newRecordsMax+excessRecordLocksMax)
+	if t.exact {
 		t.hardLimit = min(t.hardLimit, t.taken+t.newRecordsMax)
 	}
 	t.newRecordsMax -= int64(end - first)

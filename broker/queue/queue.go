@@ -211,7 +211,8 @@ func (q *Queue) release(r *offsetRun, now time.Time) {
 }
 
 func (q *Queue) stopRetrying(r *offsetRun, cause group.RunState) {
-	if r.runStatus = (runStatus{state: cause, deliveries: r.deliveries}); q.Settings.DeadLetterTopic == "" && (!q.Compacted || cause == group.RunRejected) {
+	r.runStatus = runStatus{state: cause, deliveries: r.deliveries}
+	if q.Settings.DeadLetterTopic == "" && (!q.Compacted || cause == group.RunRejected) {
 		q.Counts.Dropped += r.size()
 		r.runStatus = doneStatus
 	}
@@ -271,7 +272,8 @@ func (q *Queue) PendingDeadLetters(saved []group.Run) (pending []group.Run) {
 // FinishDeadLetters marks as done the records in [first, end) that await the dead-letter topic. They are counted as dead
 // letters if written is true, and as dropped otherwise.
 func (q *Queue) FinishDeadLetters(first, end cluster.Offset, written bool) {
-	if n := q.FinishPending(first, end); written {
+	n := q.FinishPending(first, end)
+	if written {
 		q.Counts.DeadLetters += n
 	} else {
 		q.Counts.Dropped += n

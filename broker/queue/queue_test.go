@@ -194,7 +194,8 @@ func newModel(t *testing.T, seed uint64) *model {
 }
 
 func (m *model) giveUp(e *entry, cause group.RunState) {
-	if *e = (entry{state: cause, count: e.count}); m.q.Settings.DeadLetterTopic == "" {
+	*e = entry{state: cause, count: e.count}
+	if m.q.Settings.DeadLetterTopic == "" {
 		*e = entry{state: group.RunDone}
 	}
 }
@@ -202,7 +203,10 @@ func (m *model) giveUp(e *entry, cause group.RunState) {
 func (m *model) release(e *entry) {
 	if e.count >= m.q.Settings.DeliveryLimit {
 		m.giveUp(e, group.RunExhausted)
-	} else if *e = (entry{count: e.count}); m.q.Settings.RetryBackoff > 0 {
+		return
+	}
+	*e = entry{count: e.count}
+	if m.q.Settings.RetryBackoff > 0 {
 		e.until = m.now.Add(min(time.Second<<(e.count-1), 5*time.Second))
 	}
 }
@@ -242,12 +246,14 @@ func (m *model) acknowledge(member string) {
 	var acks []Ack
 	start, valid := m.q.Start(), true
 	for i, e := range m.entries {
-		if at := cluster.Offset(i); e.member == member && m.rng.IntN(3) > 0 || m.rng.IntN(1500) == 0 {
+		at := cluster.Offset(i)
+		if e.member == member && m.rng.IntN(3) > 0 || m.rng.IntN(1500) == 0 {
 			acks = append(acks, Ack{OffsetRange{at, at + 1}, []AckType{Accept, Release, Release, Release, Release, Reject, Renew, Gap}[m.rng.IntN(8)]})
 			valid = valid && (e.member == member || at < start)
 		}
 	}
-	if err := m.q.Acknowledge(member, acks, m.now); !valid {
+	err := m.q.Acknowledge(member, acks, m.now)
+	if !valid {
 		require.ErrorIs(m, err, ErrRecordNotLocked)
 		return
 	} else if err != nil {
@@ -356,7 +362,8 @@ func TestQueueFollowsAModelWithOneEntryPerOffset(t *testing.T) {
 			if first := slices.IndexFunc(m.entries, func(e entry) bool { return e.state != group.RunDone }); first >= 0 {
 				require.EqualValues(t, first, m.q.Start(), "seed %d, step %d", seed, step)
 			}
-			if after := q.Stored(); q.Version() == version {
+			after := q.Stored()
+			if q.Version() == version {
 				require.True(t, before.Start == after.Start && slices.Equal(before.Runs, after.Runs), "U4: seed %d, step %d", seed, step)
 			}
 		}

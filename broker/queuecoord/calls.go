@@ -160,7 +160,8 @@ func readReply(in *varint.Reader) (r reply) {
 	for range in.Count(3) {
 		r.deliveries = append(r.deliveries, queue.Delivery{OffsetRange: readOffsetRange(in), Count: in.Int16()})
 	}
-	if r.bytes = readBytes(in); in.Failed() {
+	r.bytes = readBytes(in)
+	if in.Failed() {
 		return reply{err: errCallFailed}
 	}
 	return r
@@ -255,7 +256,8 @@ func (q *Queues) acceptStream(ctx context.Context, _ cluster.BrokerID) ordered.C
 		}
 	})
 	return func(in *varint.Reader, send func(ordered.BodyAppender)) {
-		if c := readCall(in); !in.Failed() {
+		c := readCall(in)
+		if !in.Failed() {
 			q.serve(from, c, func(r reply) { send(r.appendTo) })
 		}
 	}

@@ -136,7 +136,8 @@ func (o *leaderQueue) writeDeadLetterBatch(img *image.Image, s group.ShareSettin
 			reads:    s.DeadLetterCopy || o.topicIsCompacted(),
 			countMax: countMax, bytesMax: int(min(int64(limits.MaxMessageBytes), int64(limits.SegmentBytes), deadLetterBytesMax)),
 		}
-		if err := l.fill(ctx, runs); len(l.covered)+len(l.gaps) == 0 {
+		err := l.fill(ctx, runs)
+		if len(l.covered)+len(l.gaps) == 0 {
 			return deadLetterBatch{}, err
 		}
 		count := l.batch.Count()
@@ -282,7 +283,8 @@ func (l *deadLetterBatch) decodeSourceBatch(ctx context.Context, at cluster.Offs
 		return err
 	}
 	defer p.release()
-	if l.records, l.damaged = nil, false; len(p.batches) == 0 {
+	l.records, l.damaged = nil, false
+	if len(p.batches) == 0 {
 		l.readEnd = p.End
 		return nil
 	}
@@ -292,7 +294,8 @@ func (l *deadLetterBatch) decodeSourceBatch(ctx context.Context, at cluster.Offs
 	}
 	l.readEnd = p.batches[0].End
 	for record, err := range l.decoder.Records(batch) {
-		if l.damaged = l.damaged || err != nil; err == nil && record.Offset >= at {
+		l.damaged = l.damaged || err != nil
+		if err == nil && record.Offset >= at {
 			l.records = append(l.records, record)
 		}
 	}
@@ -317,7 +320,8 @@ func (q *Queues) appendDeadLetters(ctx context.Context, tp cluster.TopicPartitio
 	if err != nil {
 		return err
 	}
-	if replica.Traffic().In.Add(int64(len(batch))); ack == nil {
+	replica.Traffic().In.Add(int64(len(batch)))
+	if ack == nil {
 		return nil
 	}
 	select {

@@ -69,7 +69,8 @@ type Fetch struct {
 func (s *Session) Fetch(ctx context.Context, f *Fetch) {
 	f.session, f.wake = s, make(chan struct{}, 1)
 	for _, p := range f.Parts {
-		if p.sessionSlot, p.Err = s.openSlot(p.TopicPartition); p.reader != nil {
+		p.sessionSlot, p.Err = s.openSlot(p.TopicPartition)
+		if p.reader != nil {
 			p.reader.update(func() { p.reader.waitingFetches = append(p.reader.waitingFetches, f) })
 		}
 	}

@@ -53,7 +53,8 @@ func newIndexedRead(req partition.ReadRequest, read partition.ReadResult, record
 			return p, nil
 		}
 		if window = window[min(size, int64(len(window))):]; len(window) < recordbatch.HeaderBytes {
-			if window = buffer[:recordbatch.HeaderBytes]; size < batchHeaderScanBytes/4 {
+			window = buffer[:recordbatch.HeaderBytes]
+			if size < batchHeaderScanBytes/4 {
 				window = buffer[:max(min(batchHeaderScanBytes, int64(read.Bytes)-at), recordbatch.HeaderBytes)]
 			}
 			if err := p.readAt(window, at); err != nil {

@@ -181,7 +181,8 @@ func (k *kit) SaveQueue(_ context.Context, req group.SaveQueueRequest) (err erro
 
 func (k *kit) AllQueues(_ int32, fn func(group.StoredQueue)) (err error) {
 	k.locked(func() {
-		if err = k.outage; k.refusal(0) == nil {
+		err = k.outage
+		if k.refusal(0) == nil {
 			fn(group.StoredQueue{QueueKey: k.key(), Queue: k.stored})
 		}
 	})

@@ -177,7 +177,8 @@ func (o *leaderQueue) notifyAndScheduleSave() {
 		chans.Signal(o.work)
 	}
 	if due := o.state.Deadline(); !due.IsZero() && (o.due.IsZero() || due.Before(o.due)) {
-		if o.due = due; o.timer == nil {
+		o.due = due
+		if o.timer == nil {
 			o.timer = time.AfterFunc(time.Until(due), o.tick)
 		} else {
 			o.timer.Reset(time.Until(due))
@@ -188,7 +189,8 @@ func (o *leaderQueue) notifyAndScheduleSave() {
 func (o *leaderQueue) tick() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.due = (time.Time{}); o.ctx.Err() == nil {
+	o.due = time.Time{}
+	if o.ctx.Err() == nil {
 		o.state.Tick(time.Now())
 		o.notifyAndScheduleSave()
 	}

@@ -182,7 +182,8 @@ func (t *partitionReader) setRemoteRead(p *indexedRead) {
 			t.remote.release()
 		}
 	}
-	if t.remote = p; p != nil {
+	t.remote = p
+	if p != nil {
 		t.expiry = time.AfterFunc(remoteReadTTL, func() {
 			t.update(func() {
 				if t.remote == p {
@@ -224,7 +225,8 @@ func (t *partitionReader) acquire(ctx context.Context, f *Fetch, want FetchLimit
 		return Records{}, t.err
 	}
 	req, p, err := readRequest(t.next, min(want.Bytes, localReadBytesMax), t.readCommitted), t.remote, t.remoteErr
-	if t.remoteErr = nil; p != nil && p.First <= t.next && t.next < p.End && p.readCommitted == t.readCommitted {
+	t.remoteErr = nil
+	if p != nil && p.First <= t.next && t.next < p.End && p.readCommitted == t.readCommitted {
 		t.expiry.Stop()
 		t.remote = nil
 	} else {
@@ -315,7 +317,8 @@ func (q *Queues) readRemote(ctx context.Context, replica Replica, req partition.
 	}
 	req.MaxBytes = int(min(int64(req.MaxBytes), q.cfg.RemoteLimit.BurstBytes()))
 	read, err := replica.ReadRemote(ctx, req)
-	if sequence.ChargeActual(int64(read.Bytes)); err != nil {
+	sequence.ChargeActual(int64(read.Bytes))
+	if err != nil {
 		return nil, err
 	}
 	return newIndexedRead(req, read, math.MaxInt64)

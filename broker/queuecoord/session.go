@@ -270,7 +270,8 @@ func (s *Session) openSlot(tp cluster.TopicPartition) (sessionSlot, error) {
 func (s *Session) markAcquired(tp cluster.TopicPartition) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.used[tp] = struct{}{}; s.closed {
+	s.used[tp] = struct{}{}
+	if s.closed {
 		s.release(tp)
 	} else if i := slices.Index(s.order, tp); i >= 0 {
 		s.order = append(slices.Delete(s.order, i, i+1), tp)

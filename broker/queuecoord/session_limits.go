@@ -49,7 +49,8 @@ func (l *sessionLimits) add(c sessionCharge, sign int) sessionUsage {
 		return sessionUsage{u.sessions + sign*c.sessions, u.bytes + sign*c.bytes}
 	}
 	own := plus(l.byConnection[c.conn])
-	if l.total, l.byConnection[c.conn] = plus(l.total), own; own.sessions == 0 {
+	l.total, l.byConnection[c.conn] = plus(l.total), own
+	if own.sessions == 0 {
 		delete(l.byConnection, c.conn)
 	}
 	return own

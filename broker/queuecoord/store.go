@@ -144,7 +144,8 @@ func (o *leaderQueue) save() error {
 
 func (o *leaderQueue) sendSave(stored group.Queue) error {
 	err := o.callCoordinator(call{kind: kindSave, bytes: stored.Append(nil)}).err
-	if o.q.saves.Add(1); err != nil {
+	o.q.saves.Add(1)
+	if err != nil {
 		o.q.failedSaves.Add(1)
 	}
 	return err

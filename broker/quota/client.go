@@ -343,7 +343,8 @@ func (c *Client) awaitDeadlinesLocked(now time.Time, times *[connections]time.Ti
 		c.endCPUSpan()
 		err := c.pause(until.Sub(now), wake)
 		c.mu.Lock()
-		if now = time.Now(); err != nil {
+		now = time.Now()
+		if err != nil {
 			return now, err
 		}
 	}

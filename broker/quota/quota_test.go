@@ -177,7 +177,8 @@ func TestCostlyRequestsAreHeldToTheQuota(t *testing.T) {
 						time.Sleep(c.cost)
 						client.unchargedNanos.Add(int64(c.cost)) // a fake clock has no CPU time
 						used[n] += c.cost
-						if client.End(); c.reconnect {
+						client.End()
+						if c.reconnect {
 							client.Close()
 							client = q.Open(sleep)
 						}

@@ -125,7 +125,8 @@ func (q *Quotas) Usage() []Usage {
 	q.mu.Unlock()
 	for _, c := range clients {
 		c.mu.Lock()
-		if id := c.id.truncated(); !c.history.since.IsZero() {
+		id := c.id.truncated()
+		if !c.history.since.IsZero() {
 			mergeInto(all, id, &c.history)
 			open[id]++
 		}

@@ -369,7 +369,8 @@ func openLog(cfg locallog.Config) (*locallog.Log, error) {
 		return log, err
 	}
 	// A full disk leaves the log usable, and the partition repeats the sync.
-	if err := log.Flush(context.Background()); log.Err() != nil {
+	err = log.Flush(context.Background())
+	if log.Err() != nil {
 		return nil, errors.Join(err, log.Close(false))
 	}
 	return log, nil

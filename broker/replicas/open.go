@@ -58,7 +58,8 @@ func (m *Manager) openAll(ctx context.Context) error {
 	for _, f := range found {
 		topic, p, ok := img.Partition(f.TopicPartition())
 		if ok && slices.Contains(p.Replicas, m.self) && topic.Name == f.Key.Topic {
-			if hosted = append(hosted, f); settings[topic.ID] == nil {
+			hosted = append(hosted, f)
+			if settings[topic.ID] == nil {
 				settings[topic.ID] = new(m.settings.topic(img, topic))
 			}
 		} else if err := m.unknownTopicIDError(img, f); err != nil {

@@ -98,7 +98,8 @@ func (f *flushQueue) start() {
 		if len(f.running) == sweepFlushesMax {
 			return
 		}
-		if delete(f.waiting, p); p.FlushDue() {
+		delete(f.waiting, p)
+		if p.FlushDue() {
 			p.FlushSoon()
 			f.running = append(f.running, p)
 		}

@@ -69,7 +69,8 @@ func (g *registry) set(tp cluster.TopicPartition, r *replica) {
 		g.blocks.Store(first, v)
 	}
 	s := v.(*replicaBlock)
-	if s[slot].Store(r); s.empty() {
+	s[slot].Store(r)
+	if s.empty() {
 		g.blocks.Delete(first)
 	}
 }

@@ -86,7 +86,8 @@ func (t *Retention) applyAndReschedule(ctx context.Context, r *replica) (next ti
 	plan, err := t.applyToReplica(ctx, r, true)
 	// Check the replica again in the next pass if a removal may still be waiting for the object store, or if it has segments
 	// with future timestamps, which each pass counts anew.
-	if next = plan.Next; err != nil || len(plan.Removals) > 0 || plan.FutureStamped > 0 {
+	next = plan.Next
+	if err != nil || len(plan.Removals) > 0 || plan.FutureStamped > 0 {
 		next = now
 	}
 	if err == nil || ctx.Err() != nil || errors.Is(err, partition.ErrClosed) || errors.Is(err, partition.ErrNotLeader) || errors.Is(err, locallog.ErrSourceChanged) {
@@ -127,7 +128,8 @@ func (t *Retention) applyToReplica(ctx context.Context, r *replica, verifyRemote
 			t.recheck(ctx, r.TopicPartition(), r.p.LocalLogStartOffset(), plan.TrimBelow)
 		}
 		removed, bytes, err := r.p.TrimLocal(plan.TrimBelow)
-		if t.countRemoved(r, removed, bytes, plan.Removals[0].Reason); err != nil {
+		t.countRemoved(r, removed, bytes, plan.Removals[0].Reason)
+		if err != nil {
 			return plan, err
 		}
 	}

@@ -109,7 +109,8 @@ func encodeResponse(out *wire.Out, correlation int32, parts []*sessionPartition)
 		out.Buf = kbin.AppendUuid(out.Buf, parts[0].tp.Topic)
 		out.Buf = kbin.AppendCompactArrayLen(out.Buf, n)
 		for _, p := range parts[:n] {
-			if mark := out.Mark(); !encodePartition(out, p) {
+			mark := out.Mark()
+			if !encodePartition(out, p) {
 				out.Rollback(mark)
 				p.result, p.code = partition.ReadResult{}, kerr.KafkaStorageError.Code
 				encodePartition(out, p)

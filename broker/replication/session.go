@@ -193,7 +193,8 @@ func (s *session) subscribeToReplica(p *sessionPartition, replica Partition) {
 		p.replica.RemoveWaiter(p.appends)
 		p.replica.RemoveWaiter(p.watermarks)
 	}
-	if p.replica = replica; replica == nil {
+	p.replica = replica
+	if replica == nil {
 		return
 	}
 	p.appends, p.watermarks = partition.NewFollowerWaiter(), partition.NewWaiter()
@@ -206,7 +207,8 @@ func (s *session) subscribeToReplica(p *sessionPartition, replica Partition) {
 	p.watermarks.Notify = func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if s.queueLocked(p); s.waiting {
+		s.queueLocked(p)
+		if s.waiting {
 			s.scheduleWakeLocked(time.Now().Add(watermarkLinger))
 		}
 	}
@@ -346,7 +348,8 @@ func (s *session) moveToQueueFront(parts []*sessionPartition) {
 // false if the follower knows of a leader change that this broker has not applied yet. RoleChanged then repeats the read, so
 // the follower need not retry.
 func (s *session) read(p *sessionPartition, room int) bool {
-	if s.subscribeToReplica(p, s.m.replica(p.tp)); p.replica == nil {
+	s.subscribeToReplica(p, s.m.replica(p.tp))
+	if p.replica == nil {
 		p.result.Again = false
 		return false
 	}

@@ -32,7 +32,8 @@ func (s *session) rereadAfter(p *sessionPartition, wait replicaquota.Wait) {
 	if p.unwatch != nil {
 		p.unwatch()
 	}
-	if p.wait, p.unwatch = wait, nil; wait == (replicaquota.Wait{}) {
+	p.wait, p.unwatch = wait, nil
+	if wait == (replicaquota.Wait{}) {
 		return
 	}
 	ctx, cancel := context.WithCancel(s.link.ctx)

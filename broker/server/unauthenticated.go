@@ -90,7 +90,8 @@ func (s *Server) pickConnToEvictLocked(listener string) (victim *conn, since tim
 		}
 		for c, v := range waiting {
 			a := addresses[c.ip]
-			if a.count++; a.oldest == nil || v.since.Before(a.since) {
+			a.count++
+			if a.oldest == nil || v.since.Before(a.since) {
 				a.oldest, a.since = c, v.since
 			}
 			addresses[c.ip] = a

@@ -17,7 +17,8 @@ func (r *Router) acceptStream(ctx context.Context, _ cluster.BrokerID) ordered.C
 		answer := func(outcome reply) { send(outcome.appendTo) }
 		switch in.Byte() {
 		case kindMarkers:
-			if c := readMarkerCall(in); !in.Failed() {
+			c := readMarkerCall(in)
+			if !in.Failed() {
 				r.serveMarkers(ctx, c, answer)
 			}
 		case kindVerify:

@@ -120,7 +120,8 @@ func TestAvroVerdictsEqualJavas(t *testing.T) {
 	require.Len(t, verdicts, len(pairs))
 	var differences []string
 	for i, verdict := range verdicts {
-		if counts[verdict]++; verdict == "INVALID" {
+		counts[verdict]++
+		if verdict == "INVALID" {
 			continue
 		}
 		readerText, writerText, _ := strings.Cut(pairs[i], "\t")

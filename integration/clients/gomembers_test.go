@@ -57,7 +57,8 @@ func (v *voice) hold(held bool, parts ...int32) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	for _, p := range parts {
-		if delete(v.held, p); held {
+		delete(v.held, p)
+		if held {
 			v.held[p] = true
 		}
 	}

@@ -32,7 +32,8 @@ func awaitQuorumMembers(t *testing.T, c *kit.Cluster, id int32, want string) {
 	req.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata", Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)}}
 	following := func(states []kmsg.DescribeQuorumResponseTopicPartitionReplicaState) (ids []int32) {
 		for _, s := range states {
-			if ids = append(ids, s.ReplicaID); s.LogEndOffset <= 0 {
+			ids = append(ids, s.ReplicaID)
+			if s.LogEndOffset <= 0 {
 				return []int32{-1}
 			}
 		}

@@ -57,7 +57,8 @@ func (c *keyedCluster) topic(name string, configs ...string) *keyedTopic {
 // put writes one record. An empty value is a tombstone.
 func (k *keyedTopic) put(key, value string) {
 	record := &kgo.Record{Key: []byte(key)}
-	if delete(k.latest, key); value != "" {
+	delete(k.latest, key)
+	if value != "" {
 		record.Value, k.latest[key] = []byte(value), value
 	}
 	require.NoError(k.t, k.client.ProduceSync(k.t.Context(), record).FirstErr())

@@ -136,7 +136,8 @@ func (p *processes) Dial(ctx context.Context, address string) (net.Conn, error) 
 
 func (p *processes) Command(args ...string) (string, error) {
 	out, stderr, code := kit.Run(kit.Binary(p.t), slices.Concat(args, p.login, []string{"-b", strings.Join(p.cluster.Addrs(), ",")})...)
-	if p.t.Logf("%v: exit code %d", args, code); code != 0 {
+	p.t.Logf("%v: exit code %d", args, code)
+	if code != 0 {
 		return out, fmt.Errorf("%v: exit code %d: %s", args, code, stderr)
 	}
 	return out, nil

@@ -137,7 +137,8 @@ func (w *twin) deletedKeysStay(when string) {
 	for _, b := range (at{w.t, w.addr}).batches(w.topic, w.start) {
 		for r, err := range new(recordbatch.Decoder).Records(b) {
 			require.NoError(w.t, err)
-			if values[string(r.Key)] = int64(r.Offset); r.Value == nil {
+			values[string(r.Key)] = int64(r.Offset)
+			if r.Value == nil {
 				delete(values, string(r.Key))
 			}
 		}

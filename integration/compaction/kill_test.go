@@ -93,7 +93,8 @@ func TestKilledWhileCompacting(t *testing.T) {
 		}
 		s.Kill()
 		writer.Wait()
-		if paused = pauseAt(s, kill+1, 1+rng.IntN(20)); kill == kills-1 {
+		paused = pauseAt(s, kill+1, 1+rng.IntN(20))
+		if kill == kills-1 {
 			s.Env("STRANDLINE_STEP=")
 		}
 		s.MustStart()

@@ -37,7 +37,8 @@ func newBucket(t testing.TB, driver string) *bucket {
 		"remote.log.manager.task.interval.ms": "100", "remote.manifest.interval.ms": "200", "remote.object.delete.delay.ms": "500",
 		"log.remote.storage.compacted.enable": "true",
 	}}
-	if b.set["remote.store.url"] = "file://" + b.dir; driver != "file" {
+	b.set["remote.store.url"] = "file://" + b.dir
+	if driver != "file" {
 		b.minio = kit.StartMinIO(t, "strandline")
 		maps.Copy(b.set, b.minio.Properties("tier"))
 		b.set["remote.store.driver"] = driver

@@ -54,7 +54,8 @@ func TestKilledAfterEachStepOfARewriteInTheTier(t *testing.T) {
 			return err == nil
 		})
 		restart(false, "STRANDLINE_STEP=")
-		if swapped := i >= slices.Index(steps, "rewrite-swapped"); step != "clean-point" {
+		swapped := i >= slices.Index(steps, "rewrite-swapped")
+		if step != "clean-point" {
 			require.Equal(t, swapped, !slices.Equal(old, liveObjects(t, s)), step)
 		}
 		compare(t, a, "t", last, nil, i)

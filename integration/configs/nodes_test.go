@@ -495,7 +495,8 @@ func recoveryThreads(t *testing.T) {
 			}
 			now := at.Add(1)
 			defer at.Add(-1)
-			if peak.Store(max(peak.Load(), now)); now == want {
+			peak.Store(max(peak.Load(), now))
+			if now == want {
 				close(together)
 			}
 			select {

@@ -96,7 +96,8 @@ func TestPrecedence(t *testing.T) {
 	// The broker's own page has the same levels, the topic's apart.
 	response := n.describe(ofBroker, "1")
 	for _, b := range keys {
-		if c := response[b.Name]; b.Effect == config.Effective && b.Name != "min.insync.replicas" {
+		c := response[b.Name]
+		if b.Effect == config.Effective && b.Name != "min.insync.replicas" {
 			require.Equal(t, kmsg.ConfigSourceDynamicBrokerConfig, c.Source, b.Name)
 			require.False(t, c.ReadOnly, b.Name)
 		}
@@ -215,7 +216,8 @@ func TestKeysWithoutEffect(t *testing.T) {
 		switch k.Effect {
 		case config.Ignored:
 			// A key without a default needs an explicit value.
-			if set[k.Name], reasons[k.Name] = k.Default, k.Reason; !k.HasDefault && k.Type != config.Int && k.Type != config.Long {
+			set[k.Name], reasons[k.Name] = k.Default, k.Reason
+			if !k.HasDefault && k.Type != config.Int && k.Type != config.Long {
 				set[k.Name] = "PLAINTEXT"
 			} else if !k.HasDefault {
 				set[k.Name] = "1"

@@ -75,7 +75,8 @@ func BenchmarkBucketClients(b *testing.B) {
 				began := z.in(b).awaitOffset(topic, 1)
 				rate := clientRecords * zoneRecordBytes / 1e6 / z.in(b).awaitOffset(topic, clientRecords).Sub(began).Seconds()
 				b.ReportMetric(0, "ns/op")
-				if b.ReportMetric(rate, "MB/s"); run[1] == "direct" {
+				b.ReportMetric(rate, "MB/s")
+				if run[1] == "direct" {
 					ordinary = rate
 					return
 				}
@@ -115,7 +116,8 @@ func background(b *testing.B, tool string, args ...string) {
 	require.NoError(b, kit.StartChild(cmd))
 	b.Cleanup(func() {
 		_ = cmd.Process.Kill()
-		if _ = cmd.Wait(); b.Failed() {
+		_ = cmd.Wait()
+		if b.Failed() {
 			b.Log(output.String())
 		}
 	})

@@ -170,7 +170,8 @@ func (s *samples) add(d time.Duration) {
 }
 
 func (s *samples) report(b *testing.B, name string) {
-	if slices.Sort(s.all); len(s.all) > 0 {
+	slices.Sort(s.all)
+	if len(s.all) > 0 {
 		b.ReportMetric(s.all[len(s.all)/2].Seconds()*1000, name+"-p50-ms")
 		b.ReportMetric(s.all[len(s.all)*99/100].Seconds()*1000, name+"-p99-ms")
 	}

@@ -191,7 +191,8 @@ func (d *drained) p99While(work func()) float64 {
 			producer.Produce(d.Context(), &kgo.Record{Partition: int32(i % drainPartitions), Value: value}, func(_ *kgo.Record, err error) {
 				mu.Lock()
 				defer mu.Unlock()
-				if waits = append(waits, time.Since(sent).Seconds()*1000); err != nil {
+				waits = append(waits, time.Since(sent).Seconds()*1000)
+				if err != nil {
 					d.Error(err)
 				}
 			})

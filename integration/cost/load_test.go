@@ -191,7 +191,8 @@ func goOn(t testing.TB, answer *kmsg.FetchResponse, next *kmsg.FetchRequest) {
 		require.NoError(t, err)
 		at, rest = int64(b.NextOffset()), more
 	}
-	if q := &next.Topics[0].Partitions[0]; at < p.HighWatermark/2 {
+	q := &next.Topics[0].Partitions[0]
+	if at < p.HighWatermark/2 {
 		q.FetchOffset = at
 	} else {
 		q.FetchOffset = 0

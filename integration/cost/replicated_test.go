@@ -108,7 +108,8 @@ func (t *trio) turn(p *peer, warm, rounds int) {
 	t.topic("stream", 1)
 	var streamed int64
 	for round := range warm + rounds {
-		if t.figures = p; round < warm {
+		t.figures = p
+		if round < warm {
 			t.figures = &peer{figures: map[string][]float64{}}
 		}
 		t.flood("one", one, 1)
@@ -149,7 +150,8 @@ func (t *trio) topic(name string, partitions int32) (leaders []string) {
 				req := kit.Fetch(10, name, p, 0, 1) // followers refuse this version
 				req.MaxWaitMillis = 0
 				code := conn.Call(req).(*kmsg.FetchResponse).Topics[0].Partitions[0].ErrorCode
-				if _ = conn.Close(); code == 0 {
+				_ = conn.Close()
+				if code == 0 {
 					leaders = append(leaders, addr)
 					return true
 				}

@@ -84,7 +84,8 @@ func (k *kept) work(rounds int) {
 		}
 		require.NoError(k.t, cl.ProduceSync(k.t.Context(), records...).FirstErr())
 		for _, r := range records {
-			if k.values[string(r.Key)] = string(r.Value); r.Value == nil {
+			k.values[string(r.Key)] = string(r.Value)
+			if r.Value == nil {
 				delete(k.values, string(r.Key))
 			}
 		}
@@ -145,7 +146,8 @@ func (k *kept) check(when string) {
 	for deadline := time.Now().Add(20 * time.Second); len(left) > 0; {
 		require.True(k.t, time.Now().Before(deadline), "%s: what is left to read: %v", when, left)
 		cl.PollFetches(k.t.Context()).EachRecord(func(r *kgo.Record) {
-			if values[string(r.Key)] = string(r.Value); r.Value == nil {
+			values[string(r.Key)] = string(r.Value)
+			if r.Value == nil {
 				delete(values, string(r.Key))
 			}
 			if r.Offset+1 >= left[r.Partition] {

@@ -218,8 +218,11 @@ func (c *chaos) read(t *testing.T, addr string, end int64, must bool) {
 		if must {
 			require.Zero(t, got.ErrorCode, "fetch at %d of %d: %v", next, end, kerr.ErrorForCode(got.ErrorCode))
 			require.GreaterOrEqual(t, got.HighWatermark, end, "flushed records are there")
-		} else if c.note(t, "fetch", got.ErrorCode); got.ErrorCode != 0 {
-			return
+		} else {
+			c.note(t, "fetch", got.ErrorCode)
+			if got.ErrorCode != 0 {
+				return
+			}
 		}
 		for rest := got.RecordBatches; len(rest) > 0; {
 			var b recordbatch.Batch

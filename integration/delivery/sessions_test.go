@@ -191,7 +191,8 @@ func TestManyMembersShareASmallWindow(t *testing.T) {
 				elapse(time.Second)
 				for held, more := []acks(nil), true; more; more = len(held) > 0 {
 					p := m.send(m.request(25, held...)).Topics[0].Partitions[0]
-					if held = nil; p.ErrorCode != 0 || p.AcknowledgeErrorCode != 0 {
+					held = nil
+					if p.ErrorCode != 0 || p.AcknowledgeErrorCode != 0 {
 						t.Errorf("%+v", p)
 					}
 					for _, r := range p.AcquiredRecords {

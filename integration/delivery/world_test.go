@@ -118,7 +118,8 @@ func (w *world) create(name string, replicas []int32, settings ...string) {
 	resp, err := (&kmsg.CreateTopicsRequest{TimeoutMillis: 10_000, Topics: []kmsg.CreateTopicsRequestTopic{topic}}).RequestWith(ctx, w.client)
 	require.NoError(w, err)
 	require.Zero(w, resp.Topics[0].ErrorCode, resp.Topics[0].ErrorMessage)
-	if w.AwaitMetadata(); name == "jobs" {
+	w.AwaitMetadata()
+	if name == "jobs" {
 		w.jobs = resp.Topics[0].TopicID
 	}
 }

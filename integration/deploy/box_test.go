@@ -173,13 +173,15 @@ func startBoxProcess(t *testing.T, namespace string, cmd *exec.Cmd) *boxProcess 
 		if err == nil {
 			err = cmd.Start()
 		}
-		if started <- err; err == nil {
+		started <- err
+		if err == nil {
 			_ = cmd.Wait()
 		}
 	}()
 	require.NoError(t, <-started, "%v", cmd.Args)
 	t.Cleanup(func() {
-		if out := p.output(); t.Failed() && (p.running() || slices.Contains(cmd.Args, "server")) {
+		out := p.output()
+		if t.Failed() && (p.running() || slices.Contains(cmd.Args, "server")) {
 			t.Logf("%.200s:\n%s", cmd, out[max(0, len(out)-3000):])
 		}
 		_ = cmd.Process.Kill()

@@ -55,7 +55,8 @@ func TestChartIsTheSourceOfTheManifests(t *testing.T) {
 	pod := []any{"StatefulSet/strandline", "spec", "template", "spec", "containers", 0}
 	plain := chartObjects(t, boxShell(t, repoPath(t), `"$1" kustomize terraform/kubernetes-secure`, deployTool(t, "kubectl")))
 	for field, want := range chartField(chartRender(t, "strandline", "{zones: {lookup: false}, security: {enabled: true}}"), pod...).(map[string]any) {
-		if got := chartField(plain, append(pod, field)...); slices.Contains([]string{"env", "ports", "volumeMounts"}, field) {
+		got := chartField(plain, append(pod, field)...)
+		if slices.Contains([]string{"env", "ports", "volumeMounts"}, field) {
 			require.ElementsMatch(t, want, got, field)
 		} else {
 			require.Equal(t, want, got, field)

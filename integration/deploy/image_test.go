@@ -179,7 +179,8 @@ func TestImage(t *testing.T) {
 	third.Env = append(third.Env, "STRANDLINE_REMOTE_STORE_URL=file://"+image.Volume+"/tier", "STRANDLINE_REMOTE_LOG_MANAGER_TASK_INTERVAL_MS=100")
 	for start := range 2 {
 		server = third.serve()
-		if third.awaitHealth(server); start == 0 {
+		third.awaitHealth(server)
+		if start == 0 {
 			third.fillTier()
 		}
 		require.NoError(t, server.cmd.Process.Kill())

@@ -66,7 +66,8 @@ func (k *kubeAPI) call(method, path, body string) (int, string) {
 	}
 	req, err := http.NewRequest(method, "https://127.0.0.1:6443"+path, strings.NewReader(body))
 	require.NoError(k.t, err)
-	if req.Header.Set("Authorization", "Bearer test"); method == "PATCH" {
+	req.Header.Set("Authorization", "Bearer test")
+	if method == "PATCH" {
 		req.Header.Set("Content-Type", "application/merge-patch+json")
 	}
 	resp, err := kubeHTTP.Do(req)

@@ -32,7 +32,8 @@ func startBilled(t testing.TB, set map[string]string) *billed {
 	b, store := &billed{t: t}, kit.StartMinIO(t, "strandline")
 	proxy := kit.StartProxy(t, store.Addr)
 	proxy.Set(func(r *http.Request) kit.Fault {
-		if b.requests.Add(1); r.URL.Query().Has("partNumber") {
+		b.requests.Add(1)
+		if r.URL.Query().Has("partNumber") {
 			b.parts.Add(1)
 		}
 		return kit.Fault{}

@@ -60,7 +60,8 @@ func NewProvider(t testing.TB) *Provider {
 	p.Rotate()
 	mux := http.NewServeMux()
 	mux.HandleFunc("/jwks", func(w http.ResponseWriter, _ *http.Request) {
-		if p.Reads.Add(1); p.Down.Load() {
+		p.Reads.Add(1)
+		if p.Down.Load() {
 			w.WriteHeader(http.StatusServiceUnavailable)
 			return
 		}

@@ -109,7 +109,8 @@ func TestTimeoutHolds(t *testing.T) {
 		s, all := start()
 		defer s.Kill()
 		s.Signal(signal)
-		if failing = append(failing, all...); signal == syscall.SIGSTOP {
+		failing = append(failing, all...)
+		if signal == syscall.SIGSTOP {
 			for _, line := range []string{"produce t", "consume t", "topic list", "group describe g", "tier status"} {
 				failing = append(failing, s.begins(strings.Fields(line)...))
 			}

@@ -363,7 +363,8 @@ func anyDirectory(_ *world, resp kmsg.Response) {
 	r := resp.(*kmsg.DescribeLogDirsResponse)
 	for i := range r.Dirs {
 		d := &r.Dirs[i]
-		if d.Dir = "a directory"; d.TotalBytes > d.UsableBytes && d.UsableBytes > 0 {
+		d.Dir = "a directory"
+		if d.TotalBytes > d.UsableBytes && d.UsableBytes > 0 {
 			d.TotalBytes, d.UsableBytes = 2, 1
 		}
 		d.Topics = slices.DeleteFunc(d.Topics, func(t kmsg.DescribeLogDirsResponseDirTopic) bool { return t.Topic != "name-0" })

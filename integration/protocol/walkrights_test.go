@@ -191,7 +191,8 @@ func (w rightsWorld) fill(v reflect.Value, item string) {
 	}
 	// Metadata and DeleteTopics take a name or an id.
 	if either := w.key == 3 || w.key == 20; !either || w.subject == "shut" && (w.key == 20 || w.version >= 12) {
-		if values["TopicID"] = w.ids[own]; either {
+		values["TopicID"] = w.ids[own]
+		if either {
 			delete(values, "Topic")
 		}
 	}
@@ -217,7 +218,8 @@ func (w rightsWorld) fill(v reflect.Value, item string) {
 func (w rightsWorld) fillList(f reflect.Value, name, item string) {
 	names := []string{item}
 	if slices.Contains([]string{"Topics", "TopicNames", "SubscribedTopicNames", "Groups", "GroupIDs", "CoordinatorKeys", "TransactionalIDs", "Resources"}, name) {
-		if names = rightsNames; w.key == 78 || w.key == 79 { // Kafka fails the whole request for an unknown topic id
+		names = rightsNames
+		if w.key == 78 || w.key == 79 { // Kafka fails the whole request for an unknown topic id
 			names = names[:2]
 		}
 	} else if f.Type().Elem().Kind() != reflect.Struct && name != "Partitions" {

@@ -39,7 +39,8 @@ func TestQueuesReturnWithTheirSettings(t *testing.T) {
 	var got [][2]int64
 	kit.Eventually(t, time.Minute, "each leader tells its end offset", func() bool {
 		resp, err := describe.RequestWith(t.Context(), client)
-		if got = nil; err != nil || len(resp.Groups[0].Topics) == 0 {
+		got = nil
+		if err != nil || len(resp.Groups[0].Topics) == 0 {
 			return false
 		}
 		for _, p := range resp.Groups[0].Topics[0].Partitions {

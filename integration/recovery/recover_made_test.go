@@ -64,7 +64,8 @@ func makeStore(t *testing.T, store objstore.Store, partitions int32, objects clu
 				for base := range objects {
 					seg := manifest.Segment{ID: cluster.NewSegmentID(), Base: base, End: base + 1, Object: last.Summary()}
 					seg.Key = s.Layout.SegmentKey(tp, base, seg.ID)
-					if s.put(seg.Key, body, nil); !yield(seg, nil) {
+					s.put(seg.Key, body, nil)
+					if !yield(seg, nil) {
 						return
 					}
 				}

@@ -154,7 +154,8 @@ func (f *fleet) untilDone(parts []partitionID, perRequest int, ask func(addr str
 		done := func(p partitionID, code int16) {
 			f.mu.Lock()
 			defer f.mu.Unlock()
-			if served[p] = code == 0; code == kerr.KafkaStorageError.Code {
+			served[p] = code == 0
+			if code == kerr.KafkaStorageError.Code {
 				f.storageErrors++
 			}
 		}

@@ -57,7 +57,8 @@ func portrayUsers(_ *world, c *cluster, p portrait) error {
 			login := scram.Auth{User: user, Pass: password}.AsSha256Mechanism()
 			client := c.connect(strings.Replace(c.sim.Address(1), ":9092", ":9094", 1), kgo.SASL(login))
 			_, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, client.SeedBrokers()[0])
-			if client.Close(); err == nil {
+			client.Close()
+			if err == nil {
 				p[fact{"", "password of " + user}] = password
 				break
 			} else if !errors.Is(err, kerr.SaslAuthenticationFailed) {

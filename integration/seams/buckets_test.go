@@ -13,7 +13,8 @@ func placeInZones(_ *world, file map[string]string) {
 // switchWritePath runs before the writes of a round. portrayConfigs shows the key.
 func switchWritePath(w *world) {
 	for _, t := range w.subject.topics().Sorted() {
-		if path := pick(w, "bucket", "bucket", "direct"); w.chance(2) && !w.twin.configs(t.Topic).ignoresCompact() {
+		path := pick(w, "bucket", "bucket", "direct")
+		if w.chance(2) && !w.twin.configs(t.Topic).ignoresCompact() {
 			w.note("%s gets %s=%s", t.Topic, pathKey, path)
 			w.both(func(c *cluster) { c.alter(kmsg.ConfigResourceTypeTopic, t.Topic, changes{pathKey: &path}) })
 		}

@@ -185,7 +185,8 @@ func (c *cluster) flush() {
 	c.runs++
 	c.await("flushing", func() error {
 		var f backup.FlushProgress
-		if c.act(fmt.Sprintf("%s?run=%d", backup.FlushPath, c.runs), &f); !f.Done {
+		c.act(fmt.Sprintf("%s?run=%d", backup.FlushPath, c.runs), &f)
+		if !f.Done {
 			return fmt.Errorf("%w: %s", errNotYet, f.Waiting)
 		}
 		for _, gap := range f.NotCovered {

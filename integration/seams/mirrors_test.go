@@ -99,7 +99,8 @@ func changeSource(w *world) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(mirroredTopics)) {
 		w.note("write to %s at the source", name)
-		if path := pick(w, "bucket", "direct"); !w.partial && w.chance(2) {
+		path := pick(w, "bucket", "direct")
+		if !w.partial && w.chance(2) {
 			w.note("%s is tiered, and gets %s=%s", name, pathKey, path)
 			w.subject.alter(kmsg.ConfigResourceTypeTopic, name, changes{pathKey: &path, tierKey: new("true")})
 		}

@@ -111,7 +111,8 @@ func (c *cluster) take(topic string, partition int32, spared uint64) (came map[s
 func portrayQueues(w *world, c *cluster, p portrait) error {
 	twins := w.twin.topics()
 	for f, q := range c.queues() {
-		if p[f] = "started"; twins.Has(f.topic) && !w.twin.configs(f.topic).compacts() {
+		p[f] = "started"
+		if twins.Has(f.topic) && !w.twin.configs(f.topic).compacts() {
 			p[f] = fmt.Sprintf("starts at %d with a lag of %d", q.StartOffset, q.Lag)
 		}
 	}

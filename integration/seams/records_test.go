@@ -204,7 +204,8 @@ func portrayRecords(w *world, c *cluster, p portrait) error {
 						return fmt.Errorf("%w: %s: a dead record up to %s has outlived max.compaction.lag.ms", errNotYet, name, at.what)
 					}
 					at.what, last[string(r.Key)] = fmt.Sprintf("partition %d, %s", n, r.Key), r
-					if delete(p, at); r.Key == nil || r.Value == nil {
+					delete(p, at)
+					if r.Key == nil || r.Value == nil {
 						continue
 					}
 				}

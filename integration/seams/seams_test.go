@@ -83,7 +83,8 @@ func (w *world) live() {
 			stage()
 		}
 	}
-	if w.lose(); w.chance(2) {
+	w.lose()
+	if w.chance(2) {
 		w.recoverSomeTopics()
 	}
 	w.recoverRemainingState()
@@ -123,7 +124,8 @@ func (w *world) recoverSomeTopics() {
 	for range min(len(w.waiting), pick(w, 1, 1, 2, 9)) {
 		name := pick(w, w.waiting...)
 		w.recover(name)
-		if w.compare("after the recovery of " + name); w.chance(2) {
+		w.compare("after the recovery of " + name)
+		if w.chance(2) {
 			w.resumeAndWork()
 		}
 	}

@@ -79,7 +79,8 @@ func (c *cluster) delete(name string) {
 func deleteTopic(w *world) {
 	if t, ok := w.anyTopic(); ok && w.chance(3) {
 		w.note("delete %s", t.Topic)
-		if w.both(func(c *cluster) { c.delete(t.Topic) }); w.chance(2) {
+		w.both(func(c *cluster) { c.delete(t.Topic) })
+		if w.chance(2) {
 			w.create(t.Topic)
 		}
 	}
@@ -164,7 +165,8 @@ func concedeTopics(w *world, plan *recovery.Plan, _ portrait) {
 	}
 	for _, t := range plan.Topics {
 		for _, d := range t.Differences {
-			if replicas, _ := strconv.Atoi(d.Now); d.Key == recovery.ReplicationKey && t.Mirror == "" {
+			replicas, _ := strconv.Atoi(d.Now)
+			if d.Key == recovery.ReplicationKey && t.Mirror == "" {
 				w.twin.move(t.Name, replicas, 0)
 			}
 		}

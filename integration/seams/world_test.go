@@ -113,7 +113,8 @@ func (w *world) both(send func(*cluster)) {
 func (w *world) setOrRemove(what string, change func(c *cluster, remove bool)) {
 	remove := w.chance(3)
 	w.note("set %s; remove it: %v", what, remove)
-	if w.both(func(c *cluster) { change(c, false) }); remove {
+	w.both(func(c *cluster) { change(c, false) })
+	if remove {
 		w.both(func(c *cluster) { change(c, true) })
 	}
 }

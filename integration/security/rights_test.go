@@ -106,7 +106,8 @@ func (g guarded) waitingFetch(t *testing.T) {
 		require.NoError(t, produced(root, write(topic)))
 		resp, err := alice.Receive(fetch)
 		require.NoError(t, err)
-		if part := firstPart(resp); topic == "kept" {
+		part := firstPart(resp)
+		if topic == "kept" {
 			require.NotEmpty(t, part.RecordBatches)
 		} else {
 			require.Equal(t, kerr.TopicAuthorizationFailed.Code, part.ErrorCode)
@@ -165,7 +166,8 @@ func (g guarded) expressions(t *testing.T) {
 	var assigned []string
 	kit.Eventually(t, time.Minute, "the member has partitions", func() bool {
 		resp := alice.Call(beat).(*kmsg.ConsumerGroupHeartbeatResponse)
-		if beat.MemberEpoch = resp.MemberEpoch; resp.Assignment != nil {
+		beat.MemberEpoch = resp.MemberEpoch
+		if resp.Assignment != nil {
 			for _, topic := range resp.Assignment.Topics {
 				assigned = append(assigned, names[topic.TopicID])
 			}

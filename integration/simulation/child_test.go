@@ -101,8 +101,11 @@ func runChild(t *testing.T, input string) {
 			chaos.RunLoss(j.Plan, cluster, &recorder)
 		} else if j.Plan.Mirrored {
 			chaos.RunMirror(j.Plan, cluster, &recorder)
-		} else if chaos.Run(j.Plan, cluster, &recorder); j.Plan.Tables {
-			cluster.AuditStore()
+		} else {
+			chaos.Run(j.Plan, cluster, &recorder)
+			if j.Plan.Tables {
+				cluster.AuditStore()
+			}
 		}
 		if j.Plan.Buckets && !j.Plan.Mirrored {
 			cluster.AuditBundles()

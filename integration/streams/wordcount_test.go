@@ -198,7 +198,8 @@ func (c *counts) kept(ends kadm.ListedOffsets) (records int) {
 	offsets := map[int32]kgo.Offset{}
 	open := map[int32]int64{}
 	ends.Each(func(o kadm.ListedOffset) {
-		if offsets[o.Partition] = kgo.NewOffset().AtStart(); o.Offset > 0 {
+		offsets[o.Partition] = kgo.NewOffset().AtStart()
+		if o.Offset > 0 {
 			open[o.Partition] = o.Offset
 		}
 	})
@@ -211,7 +212,8 @@ func (c *counts) kept(ends kadm.ListedOffsets) (records int) {
 		fetches := cl.PollFetches(ctx)
 		require.NoError(c.t, ctx.Err())
 		fetches.EachRecord(func(r *kgo.Record) {
-			if records++; r.Offset+1 == open[r.Partition] {
+			records++
+			if r.Offset+1 == open[r.Partition] {
 				delete(open, r.Partition)
 			}
 		})

@@ -105,7 +105,8 @@ func TestParallelTopicChangesOutliveAKill(t *testing.T) {
 		known := 0
 		for i := range states {
 			s := &states[i]
-			if _, there := topics[name(i)]; s.existsUnknown {
+			_, there := topics[name(i)]
+			if s.existsUnknown {
 				s.exists, s.existsUnknown = there, false
 			} else {
 				require.Equal(t, s.exists, there, "%s: %s", when, name(i))

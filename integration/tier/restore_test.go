@@ -294,7 +294,8 @@ func TestDisksOlderThanTheStore(t *testing.T) {
 	b.offload("t", 15, 50)
 	for _, both := range []bool{false, true} {
 		require.Zero(t, b.Stop())
-		if logs(); both {
+		logs()
+		if both {
 			metadata()
 			b.removeFiles("metadata/remote-claim.json")
 		}

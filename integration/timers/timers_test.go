@@ -136,7 +136,8 @@ func TestTimersFireForUntouchedPartitions(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := start(t)
 				for _, topic := range slices.Sorted(maps.Keys(promises)) {
-					if p := promises[topic]; strings.HasSuffix(name, "late") {
+					p := promises[topic]
+					if strings.HasSuffix(name, "late") {
 						c.create(topic, p.base)
 					} else {
 						c.create(topic, p.base+" "+p.timer)

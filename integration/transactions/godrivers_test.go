@@ -130,7 +130,8 @@ func (d *saramaDriver) read(partition int32, _ int64) (values []string, err erro
 	for {
 		select {
 		case m := <-reader.Messages():
-			if values = append(values, string(m.Value)); string(m.Value) == d.committed {
+			values = append(values, string(m.Value))
+			if string(m.Value) == d.committed {
 				return values, nil
 			}
 		case <-ctx.Done():

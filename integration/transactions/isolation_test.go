@@ -100,7 +100,8 @@ func TestReadCommittedIgnoresLaterObjects(t *testing.T) {
 	l := newLedger(t, 1, "remote.storage.enable=true", "local.retention.bytes=1")
 	var segments []int64 // each record fills one
 	for i := range 310 {
-		if segments = append(segments, l.put(0, "k", 1500)); i%5 == 4 {
+		segments = append(segments, l.put(0, "k", 1500))
+		if i%5 == 4 {
 			l.end(0, true)
 		}
 	}

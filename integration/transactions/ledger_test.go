@@ -153,13 +153,15 @@ func (l *ledger) awaitStable() (end int64) {
 func (l *ledger) fetch(c *kit.Raw, from int64, isolation int8) (offsets []int64, next int64) {
 	req := kit.Fetch(12, ledgerTopic, 0, from, int32(1+l.rng.IntN(3000)))
 	options := kgo.ProcessFetchPartitionOpts{Offset: from, Topic: ledgerTopic}
-	if req.IsolationLevel = isolation; isolation == 1 {
+	req.IsolationLevel = isolation
+	if isolation == 1 {
 		options.IsolationLevel = kgo.ReadCommitted()
 	}
 	var got kgo.FetchPartition
 	kit.Eventually(l.t, time.Minute, fmt.Sprint("a fetch gets past offset ", from), func() bool {
 		p := &c.Call(req).(*kmsg.FetchResponse).Topics[0].Partitions[0]
-		if got, next = kgo.ProcessFetchPartition(options, p, kgo.DefaultDecompressor(), nil); p.ErrorCode != kerr.NotLeaderForPartition.Code {
+		got, next = kgo.ProcessFetchPartition(options, p, kgo.DefaultDecompressor(), nil)
+		if p.ErrorCode != kerr.NotLeaderForPartition.Code {
 			require.NoError(l.t, got.Err)
 		}
 		return next > from
@@ -187,7 +189,8 @@ func (l *ledger) readAll(s *kit.Server, end int64, isolation int8) (all []int64)
 func (l *ledger) audit(s *kit.Server, end int64, compacted bool) {
 	latest := map[string]int64{}
 	for o, committed := range l.committed {
-		if key := string(l.written[o].Key); committed {
+		key := string(l.written[o].Key)
+		if committed {
 			latest[key] = max(latest[key], o)
 		}
 	}

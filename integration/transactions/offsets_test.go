@@ -99,7 +99,8 @@ func (g offsetsGroup) fetch(stable bool) (offsets [6]int64) {
 		return resp.ErrorCode
 	})
 	for i, p := range resp.Topics[0].Partitions {
-		if offsets[i] = p.Offset; p.ErrorCode != 0 {
+		offsets[i] = p.Offset
+		if p.ErrorCode != 0 {
 			offsets[i] = -int64(p.ErrorCode)
 		}
 	}
@@ -122,7 +123,8 @@ func (g offsetsGroup) logged(n *kit.Server) (records int) {
 			return -1
 		}
 		for b, rest, err := recordbatch.First(p.RecordBatches); err == nil; b, rest, err = recordbatch.First(rest) {
-			if next = int64(b.NextOffset()); b.IsTransactional() && !b.IsControl() {
+			next = int64(b.NextOffset())
+			if b.IsTransactional() && !b.IsControl() {
 				records += int(b.RecordCount())
 			}
 		}

@@ -73,10 +73,12 @@ type dirHealth struct {
 
 // tick returns the directory's condition, given the oldest running call's age and whether a sync has returned.
 func (v *dirHealth) tick(oldestCallTicks int, synced bool) cluster.Condition {
-	if v.sinceSlow++; oldestCallTicks > ticksUntilSlow {
+	v.sinceSlow++
+	if oldestCallTicks > ticksUntilSlow {
 		v.sinceSlow = 0
 	}
-	if v.sinceSync++; synced {
+	v.sinceSync++
+	if synced {
 		v.sinceSync = 0
 	}
 	switch v.hung = oldestCallTicks > ticksUntilHung || v.hung && v.sinceSlow < ticksUntilRecovered; {
@@ -224,7 +226,8 @@ func (d *watchedDir) beginSync() *callsBegunInTick {
 }
 
 func (c *callsBegunInTick) endSync() {
-	if c.endCall(); c != nil {
+	c.endCall()
+	if c != nil {
 		c.syncing.Add(-1)
 	}
 }

@@ -40,10 +40,12 @@ func (hides Filter) Redact(f Finding) Finding {
 	if hides == nil {
 		return f
 	}
-	if f.Topics = slices.DeleteFunc(slices.Clone(f.Topics), hides); f.Fixed {
+	f.Topics = slices.DeleteFunc(slices.Clone(f.Topics), hides)
+	if f.Fixed {
 		return f
 	}
-	if f.Text = strings.ReplaceAll(string(f.Code), "-", " "); len(f.Topics) > 0 {
+	f.Text = strings.ReplaceAll(string(f.Code), "-", " ")
+	if len(f.Topics) > 0 {
 		f.Text += ": " + strings.Join(f.Topics, ", ")
 	}
 	f.Text += " (details need Describe on all topics)"

@@ -99,7 +99,8 @@ func (s *bufferedSocket) Read(b []byte) (int, error) {
 		}
 		space := bufferPool.Get().(buffer)
 		n, err := s.Conn.Read(space[:])
-		if s.streaming = n == len(space); n == 0 {
+		s.streaming = n == len(space)
+		if n == 0 {
 			bufferPool.Put(space)
 			return 0, err
 		}

@@ -158,7 +158,8 @@ func (g *Guard) logIn(ctx context.Context, c net.Conn, frame *greeting) (string,
 		if err == nil {
 			err = writeFrame(c, greeting{Login: &loginStep{Token: reply, Done: principal != ""}})
 		}
-		if *frame = (greeting{}); err == nil {
+		*frame = greeting{}
+		if err == nil {
 			err = readFrame(c, greetingMaxBytes, frame)
 		}
 		if err != nil || principal != "" {

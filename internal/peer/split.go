@@ -88,7 +88,8 @@ func (s *splitListener) run() {
 		ctx, leave := s.pending.track(s.mesh.ctx, c, s.mesh.pendingLimit())
 		if !s.mesh.spawn(func() {
 			serve := s.routeConn(ctx, c)
-			if leave(); serve != nil {
+			leave()
+			if serve != nil {
 				serve()
 			}
 		}) {

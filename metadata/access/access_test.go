@@ -35,7 +35,8 @@ func TestTablesFollowAModel(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, export, before.Export(), "earlier tables never change")
 			for _, r := range rows {
-				if model[r.Key] = r; r.Value == "" {
+				model[r.Key] = r
+				if r.Value == "" {
 					delete(model, r.Key)
 				}
 			}

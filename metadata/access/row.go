@@ -88,7 +88,8 @@ func Import(b []byte) ([]Row, error) {
 	}
 	r := varint.NewReader(b[1:end])
 	rows := ReadRows(r)
-	if r.ExpectEnd(); r.Failed() {
+	r.ExpectEnd()
+	if r.Failed() {
 		return nil, fmt.Errorf("%w: %s", ErrCorrupt, r.Cause())
 	}
 	return rows, nil

@@ -174,7 +174,8 @@ func TestAgainstTwin(t *testing.T) {
 			lookups(t, table, w, table)
 			lookups(t, table, w, over)
 			behind.Add(e)
-			if inFlight = append(inFlight, e); rapid.IntRange(0, 4).Draw(t, "store") == 0 {
+			inFlight = append(inFlight, e)
+			if rapid.IntRange(0, 4).Draw(t, "store") == 0 {
 				for _, e := range inFlight {
 					stored.Commit(e)
 				}

@@ -37,7 +37,8 @@ func TestHistoriesKeepTheInvariants(t *testing.T) {
 			for range 120 {
 				h.ctx.NowMs += h.rng.Int64N(6)
 				for _, ev := range h.next() {
-					if h.sent = append(h.sent, ev); h.rng.IntN(8) > 0 {
+					h.sent = append(h.sent, ev)
+					if h.rng.IntN(8) > 0 {
 						h.apply(ev)
 					}
 				}

@@ -65,7 +65,8 @@ func parseGroups(b *Broker, v values) error {
 	}
 	session, heartbeat := g.Consumer.find("session.timeout.ms"), g.Consumer.find("heartbeat.interval.ms")
 	for _, n := range []numericGroupConfig{session, heartbeat, g.Consumer.find("assignment.interval.ms")} {
-		if high := "group.consumer." + n.high; n.highest < n.lowest {
+		high := "group.consumer." + n.high
+		if n.highest < n.lowest {
 			return keyErr(high, "%s must be greater than or equal to group.consumer.%s", high, n.low)
 		}
 		if err := n.check("group.", nil); err != nil {

@@ -49,7 +49,8 @@ func parseSchemaRegistry(b *Broker, v values) (err error) {
 	if err != nil || !anyHTTPS(b.SchemaRegistry.Listeners) {
 		return err
 	}
-	if b.SchemaRegistry.TLS = AdminListener; anyHTTPS(b.AdminListeners) {
+	b.SchemaRegistry.TLS = AdminListener
+	if anyHTTPS(b.AdminListeners) {
 		return nil
 	}
 	t, err := listenerTLS(b, v, AdminListener)

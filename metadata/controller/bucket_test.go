@@ -120,7 +120,8 @@ func TestTheLeaderEpochRisesWhenTheNamedLeadersMayChange(t *testing.T) {
 			req := request.ChangeISR{Partition: f.tp(), Broker: 1, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch, ISR: isr}
 			for _, id := range isr {
 				b, _ := f.img.Broker(id)
-				if req.Epochs = append(req.Epochs, b.Epoch); id == 1 {
+				req.Epochs = append(req.Epochs, b.Epoch)
+				if id == 1 {
 					req.BrokerEpoch = b.Epoch
 				}
 			}

@@ -123,7 +123,8 @@ func (c *Controller) reconcilePartitions() {
 func (c *Controller) reconcileAllPartitions() error {
 	for c.dirty && c.img.Clustered() {
 		before := c.sequence
-		if c.reconcilePartitions(); c.dirty && c.sequence == before {
+		c.reconcilePartitions()
+		if c.dirty && c.sequence == before {
 			return request.Refuse(request.ErrNotController, "node %d cannot bring the partitions up to date; see its log", c.cfg.Node)
 		}
 	}

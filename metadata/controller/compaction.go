@@ -28,7 +28,8 @@ func (c *Controller) recordMakesTopicTierCompacted(rec command.Record) bool {
 		after := map[string]string{}
 		maps.Copy(after, t.Configs)
 		for _, change := range rec.Changes {
-			if after[change.Key] = change.Value; change.Delete {
+			after[change.Key] = change.Value
+			if change.Delete {
 				delete(after, change.Key)
 			}
 		}
@@ -68,7 +69,8 @@ func (c *Controller) checkStaysTiered(t *image.Topic, overrides map[string]strin
 					"the first records of partition %d, and needs the tier to serve them. Let the import end.", t.Name, id, n)
 			}
 		}
-		if importing = importing || remote.summary.Importing(); remote.summary.Readable().LiveCount > 0 {
+		importing = importing || remote.summary.Importing()
+		if remote.summary.Readable().LiveCount > 0 {
 			served = n
 		}
 	}
@@ -89,7 +91,8 @@ func (c *Controller) checkStaysTiered(t *image.Topic, overrides map[string]strin
 func (c *Controller) checkDefaultCleanupPolicy(id cluster.BrokerID, overrides map[string]string) error {
 	compacts := func(overrides map[string]string) bool {
 		l := c.configLayers(nil, false)
-		if l.Broker = overrides; id == cluster.NoBroker {
+		l.Broker = overrides
+		if id == cluster.NoBroker {
 			l.Cluster = nil
 		}
 		return config.EffectiveTopic(l).CleanupPolicy.Compact()

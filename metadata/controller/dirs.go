@@ -43,7 +43,8 @@ func (c *Controller) assignDirs(r request.AssignDirs) (request.Result, error) {
 	// For a failed replica, a single record both removes it from the ISR and saves the directory that it was last in sync in.
 	set := c.newChangeSet()
 	for _, a := range record.Assignments {
-		if t, _ := c.img.TopicByID(a.Partition.Topic); a.Dir == cluster.LostDirectory && set.clustered {
+		t, _ := c.img.TopicByID(a.Partition.Topic)
+		if a.Dir == cluster.LostDirectory && set.clustered {
 			d := set.newDraft(t, a.Partition.Partition)
 			d.setDir(b.ID, cluster.LostDirectory)
 			if slices.Contains(r.Incomplete, a.Partition) {

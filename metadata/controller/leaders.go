@@ -24,7 +24,8 @@ func (c *Controller) electLeaders(r request.ElectLeaders) (request.Result, error
 		if err == nil {
 			err = d.electOnRequest(r.Kind, e)
 		}
-		if result.Errs[n] = err; err == nil {
+		result.Errs[n] = err
+		if err == nil {
 			set.add(d)
 		}
 	}

@@ -24,7 +24,8 @@ func limited(t *testing.T, limits ...int) *fleet {
 
 func (f *fleet) joinWith(limit int) {
 	id := cluster.BrokerID(len(f.machines) + 1)
-	if m := f.machine(id); limit > 0 {
+	m := f.machine(id)
+	if limit > 0 {
 		m.Defaults[config.ReplicaLimitEntry] = strconv.Itoa(limit)
 	}
 	f.join(id)

@@ -47,7 +47,8 @@ func (c *Controller) syncMirrorTopics(r request.SyncMirrorTopics) (request.Resul
 		default:
 			more, err = c.createMirrorTopic(r, wanted, load, normalizedNames)
 		}
-		if result.Errs[n], seen[wanted.Name] = err, true; err == nil {
+		result.Errs[n], seen[wanted.Name] = err, true
+		if err == nil {
 			records, room = append(records, more...), room-added
 		}
 	}

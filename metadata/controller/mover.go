@@ -199,7 +199,8 @@ func (p *Plan) computeMoves(img *image.Image, leaving []cluster.BrokerID, askSiz
 		p.sizes = askSizes()
 	}
 	var made placement.Plan
-	if partitions := moves.Partitions(img, leaving, p.sizes); p.rebalancing {
+	partitions := moves.Partitions(img, leaving, p.sizes)
+	if p.rebalancing {
 		made, p.catchingUp = placement.Rebalance(p.members, partitions, p.room), moves.AnyReplicaCatchingUp(img)
 	} else {
 		made = placement.Drain(p.members, partitions, p.room)

@@ -385,7 +385,8 @@ func TestRandomMoves(t *testing.T) {
 			rng, f := rand.New(rand.NewPCG(seed, 0)), newFleet(t, 0)
 			for id := range cluster.BrokerID(6) {
 				f.machine(id + 1).Rack = fmt.Sprint(uint64(id) % (1 + seed%3))
-				if f.join(id + 1); id == 2 {
+				f.join(id + 1)
+				if id == 2 {
 					f.must(creation("a", 10, 3))
 					f.must(creation("b", 7, 2))
 					f.must(creation("c", 4, 1))

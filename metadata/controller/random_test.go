@@ -115,7 +115,8 @@ func (r *randomRun) step(n int) {
 	case 11: // a command is lost, and the node drops everything in flight
 		if len(r.w.held) > 0 {
 			r.w.held = nil
-			if r.w.c.Reset(r.w.img, r.w.now); !r.w.c.Active() {
+			r.w.c.Reset(r.w.img, r.w.now)
+			if !r.w.c.Active() {
 				r.start()
 			}
 		}

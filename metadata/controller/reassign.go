@@ -25,7 +25,8 @@ func (c *Controller) reassign(r request.Reassign) (request.Result, error) {
 		default:
 			err = d.reassign(a.Replicas, r.KeepReplication)
 		}
-		if result.Errs[n] = err; err == nil {
+		result.Errs[n] = err
+		if err == nil {
 			set.add(d)
 		}
 	}
@@ -65,7 +66,8 @@ func (d *partitionDraft) moveTo(target []cluster.BrokerID) {
 func (d *partitionDraft) setReplicas(replicas []cluster.BrokerID) {
 	dirs := make([]cluster.DirectoryID, len(replicas))
 	for n, id := range replicas {
-		if dirs[n] = d.Dir(id); !d.isReplica(id) {
+		dirs[n] = d.Dir(id)
+		if !d.isReplica(id) {
 			dirs[n] = d.set.load.pickDir(d.set.brokers[id])
 		}
 	}

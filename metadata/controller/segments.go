@@ -95,7 +95,8 @@ func (c *Controller) proposeSegmentEvents(tp cluster.TopicPartition, events ...c
 		if err == nil && edit.Changed && command.LevelOf(record) > c.img.Level() {
 			err = c.raiseMetadataLevelForTiering(command.LevelOf(record))
 		}
-		if refusal = err; err != nil {
+		refusal = err
+		if err != nil {
 			break
 		}
 		if edit.Changed {

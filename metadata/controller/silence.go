@@ -52,7 +52,8 @@ func (c *Controller) fenceSilentBrokers(sinceLastTick time.Duration) {
 			quiet = append(quiet, b)
 		}
 	}
-	if c.anyQuiet = len(quiet) > 0; suggestsOwnFault(len(quiet), unfenced) {
+	c.anyQuiet = len(quiet) > 0
+	if suggestsOwnFault(len(quiet), unfenced) {
 		c.manyQuietAt = c.now
 	}
 	for _, b := range quiet {

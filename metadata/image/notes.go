@@ -255,7 +255,8 @@ func (i *Image) DeletedTopics() iter.Seq2[cluster.TopicID, DeletedTopic] {
 func (i *Image) DeletedTopicRecords(topics []*Topic, nowMs, windowMs int64) []command.Record {
 	notes := map[string]string{}
 	for id, t := range i.DeletedTopics() {
-		if key := cluster.UUID(id).String(); nowMs-t.DeletedMs < windowMs {
+		key := cluster.UUID(id).String()
+		if nowMs-t.DeletedMs < windowMs {
 			notes[key] = i.configs[deletedTopicsPseudoBroker][key]
 		}
 	}

@@ -52,7 +52,8 @@ func setCount[K, V comparable](m *map[K]V, key K, count V) {
 	case count != zero:
 		(*m)[key] = count
 	default:
-		if delete(*m, key); len(*m) == 0 {
+		delete(*m, key)
+		if len(*m) == 0 {
 			*m = nil
 		}
 	}

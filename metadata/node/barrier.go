@@ -79,7 +79,8 @@ func (b *barrierBatcher) run(stop <-chan struct{}) {
 			next.term = b.q.Term()
 			b.committed.Store(new(time.Now()))
 		}
-		if b.slow.Add(1); time.Since(began) < b.slowAfter {
+		b.slow.Add(1)
+		if time.Since(began) < b.slowAfter {
 			b.slow.Store(0)
 		}
 		close(next.done)

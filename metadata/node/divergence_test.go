@@ -310,7 +310,8 @@ func TestOneStateDiffersAtRunTime(t *testing.T) {
 			a.forgetTopics()
 			f.up(a)
 			time.Sleep(time.Second)
-			if id, _ := a.Controller(); controls {
+			if controls {
+				id, _ := a.Controller()
 				f.machines[id-1].stop() // it hands over to the lowest id
 				f.up(f.machines[id-1])
 			}

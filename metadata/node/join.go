@@ -45,7 +45,8 @@ func (n *Node) findCluster(ctx context.Context) error {
 	}
 	joinsOnly := len(n.cfg.Broker.BootstrapServers) > 0
 	n.members.mu.Lock()
-	if n.members.self.Founder = ""; err == nil {
+	n.members.self.Founder = ""
+	if err == nil {
 		n.members.self.Founder = v.processAllowedToCreateCluster()
 	}
 	n.members.mu.Unlock()

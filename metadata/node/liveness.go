@@ -117,7 +117,10 @@ func (v *livenessMonitor) watchNode(ctx context.Context, to peer.Endpoint) {
 		v.update(to.Node, func(e *livenessEvidence) {
 			if err == nil {
 				e.open, e.closed = false, time.Now()
-			} else if died = e.recordDialFailure(err, time.Now()); e.refusals == 0 || !e.downSince.IsZero() {
+				return
+			}
+			died = e.recordDialFailure(err, time.Now())
+			if e.refusals == 0 || !e.downSince.IsZero() {
 				pause = downNodeProbeInterval
 			}
 		})

@@ -78,7 +78,8 @@ func (f *balancer) transferFrom(fromBroker int, brokerOrder []int, isTarget func
 				if !ok {
 					continue
 				}
-				if reached[to], queue = h, append(queue, to); last {
+				reached[to], queue = h, append(queue, to)
+				if last {
 					for ; h.p != nil; h = reached[h.from] {
 						f.apply(h)
 					}

@@ -57,7 +57,8 @@ func newLayout(members []Member, partitions []PlacedPartition, capacity Capacity
 	for b, m := range l.members {
 		l.racks = append(l.racks, slices.IndexFunc(l.members, func(o Member) bool { return o.Rack == m.Rack }))
 		if m.Running && !m.Leaving {
-			if l.leading = append(l.leading, b); !m.Cordoned {
+			l.leading = append(l.leading, b)
+			if !m.Cordoned {
 				l.open = append(l.open, b)
 			}
 		}
@@ -70,7 +71,8 @@ func newLayout(members []Member, partitions []PlacedPartition, capacity Capacity
 			topics[p.Topic] = &topicLoad{counts: zero()}
 			l.topics = append(l.topics, topics[p.Topic])
 		}
-		if p.topic = topics[p.Topic]; !p.Pinned {
+		p.topic = topics[p.Topic]
+		if !p.Pinned {
 			p.topic.parts = append(p.topic.parts, p)
 		}
 		l.addToCounts(p, 1)
@@ -97,7 +99,8 @@ func (l *layout) addToCounts(p *plannedPartition, n int) {
 func (l *layout) move(p *plannedPartition, from, to int, why MoveReason) {
 	l.addToCounts(p, -1)
 	i, j := slices.Index(p.on, from), slices.Index(p.on, to)
-	if p.on[i] = to; j >= 0 {
+	p.on[i] = to
+	if j >= 0 {
 		p.on[j] = from
 	} else {
 		l.reserveCapacity(p, from, -1)

@@ -37,7 +37,8 @@ func TestDeposedLeaderWithTheNewestSnapshot(t *testing.T) {
 					propose(t, deposed.q, fmt.Sprint(i))
 				}
 				for _, m := range others {
-					if caughtUp(t, m, deposed.c.commands()); othersSnapshot {
+					caughtUp(t, m, deposed.c.commands())
+					if othersSnapshot {
 						require.NoError(t, m.q.Snapshot())
 					}
 				}

@@ -52,7 +52,8 @@ func decodeEntry(index uint64, b []byte, l *raft.Log) error {
 	if n <= 0 {
 		return errEntryShort
 	}
-	if b = b[n:]; at != 0 {
+	b = b[n:]
+	if at != 0 {
 		out.AppendedAt = time.Unix(0, at)
 	}
 	size, n := binary.Uvarint(b)

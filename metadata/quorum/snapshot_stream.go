@@ -97,7 +97,8 @@ func (r *snapshotStreamReader) Read(p []byte) (int, error) {
 	r.at, r.left = r.at+int64(n), r.left-int64(n)
 	r.crc = crc32.Update(r.crc, castagnoli, p[:n])
 	if errors.Is(err, io.EOF) {
-		if err = nil; n == 0 {
+		err = nil
+		if n == 0 {
 			err = &CorruptError{Name: r.file.Name(), Position: r.at, Cause: errStreamTruncated}
 		}
 	}

@@ -415,7 +415,8 @@ func TestEveryCallFails(t *testing.T) {
 		go func() {
 			defer close(done)
 			s, err := state.Open(state.Config{FS: fault, Dir: "/m/state", Fatal: func(err error) { fatal <- err }})
-			if failed = err; err != nil {
+			failed = err
+			if err != nil {
 				return
 			}
 			a := begin(t, s)

@@ -133,7 +133,8 @@ func firstWALSequenceNumber(files vfs.FS, dir string, from wal.NumWAL) (first ui
 		if err == nil {
 			err = binary.Read(batch, binary.LittleEndian, &first)
 		}
-		if _ = r.Close(); record.IsInvalidRecord(err) {
+		_ = r.Close()
+		if record.IsInvalidRecord(err) {
 			return 0, nil
 		} else if !errors.Is(err, io.EOF) {
 			return first, wrapError(dir, nil, err)

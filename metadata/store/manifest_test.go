@@ -43,7 +43,8 @@ func damageManifest(t *testing.T, rebuildable bool) {
 	require.NoError(t, err)
 	for i := range 9 * len(whole) { // each bit of a byte flips, and then the file ends there
 		damaged, at := slices.Clone(whole), i/9
-		if damaged[at] ^= 1 << (i % 9); i%9 == 8 {
+		damaged[at] ^= 1 << (i % 9)
+		if i%9 == 8 {
 			damaged = damaged[:at]
 		}
 		cfg.FS = fs.Kill()

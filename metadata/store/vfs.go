@@ -137,7 +137,8 @@ func (a *fsAdapter) Remove(name string) error {
 		return err
 	}
 	var err error
-	if remove := func() { err = a.disk.Remove(name) }; a.background {
+	remove := func() { err = a.disk.Remove(name) }
+	if a.background {
 		background.RunAtLowPriority(remove) // Pebble has no hook to lower the priority of the goroutine that deletes
 	} else {
 		remove()

@@ -115,7 +115,8 @@ func (in *avroPreprocessor) rewriteNamedType(o *jsonObject, namespace string) an
 		}
 	}
 	repeats := slices.Equal(in.defined[name], in.outline)
-	if in.defined[name], in.outline = in.outline, outer; repeats {
+	in.defined[name], in.outline = in.outline, outer
+	if repeats {
 		return name
 	}
 	return o

@@ -139,7 +139,8 @@ func TestSmallInputsStaySmall(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, uint64(i)))
 			about := func(n int) int { return n + random.IntN(n) }
 			e := expansions[name]
-			if _, err := Parse(e.source(1, 2)); name != "wrong items" {
+			_, err := Parse(e.source(1, 2))
+			if name != "wrong items" {
 				require.NoError(t, err)
 			}
 			e.measure(t, about(100_000), about(1000), about(10_000))

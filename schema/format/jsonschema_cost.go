@@ -51,7 +51,8 @@ func (c *jsonCompileCostEstimator) chargeValue(tree any, pathBytes int, resource
 		c.chargeSubschema(pathBytes)
 		for _, key := range []string{"$id", "id", "$anchor", "$dynamicAnchor"} {
 			if id, ok := v.values[key].(string); ok {
-				if c.ids++; !strings.HasPrefix(id, "#") && strings.HasSuffix(key, "id") {
+				c.ids++
+				if !strings.HasPrefix(id, "#") && strings.HasSuffix(key, "id") {
 					pathBytes, resource = pathBytes+len(id), v
 					c.resources += 48 + pathBytes/4
 				}

@@ -94,7 +94,9 @@ func dedupeList(s map[string]any, key string) (empty bool) {
 	if ok && len(list) == 0 {
 		delete(s, key)
 		return true
-	} else if seen := map[string]int{}; ok {
+	}
+	if ok {
+		seen := map[string]int{}
 		s[key] = slices.DeleteFunc(list, func(v any) bool {
 			if key != "enum" && typeOf(v) != "string" {
 				return false

@@ -24,7 +24,8 @@ func (c *protoCompiler) chargeForParsing(text string) (string, error) {
 	for at := protoToken.FindStringIndex(text); at != nil; at = protoToken.FindStringIndex(text) {
 		token, scope := text[at[0]:at[1]], scopes[len(scopes)-1]
 		head += len(strings.TrimSpace(text[:at[0]]))
-		if out.WriteString(text[:at[1]]); strings.Contains(text[:at[1]], "\n") {
+		out.WriteString(text[:at[1]])
+		if strings.Contains(text[:at[1]], "\n") {
 			column = 0
 		}
 		if column += at[1]; column > 4<<10 && token != "." {

@@ -218,7 +218,8 @@ func (m *protoSizeChecker) checkField(f pr.FieldDescriptor, kind protowire.Type,
 		items = len(value) / 4
 	default:
 		for number, n := binary.Uvarint(value); n > 0; number, n = binary.Uvarint(value) {
-			if value, items = value[n:], items+1; k == pr.EnumKind {
+			value, items = value[n:], items+1
+			if k == pr.EnumKind {
 				m.chargeEnumValue(f.Enum(), pr.EnumNumber(number))
 			}
 		}

@@ -287,7 +287,8 @@ func FuzzDecode(f *testing.F) {
 		message := ""
 		if p, ok := s.language.(*protoSchema); ok {
 			descriptor, _, _ := p.readMessageIndexes(payload)
-			if message = string(descriptor.FullName()); descriptor.IsMapEntry() {
+			message = string(descriptor.FullName())
+			if descriptor.IsMapEntry() {
 				return
 			}
 		}

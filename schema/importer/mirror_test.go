@@ -55,7 +55,8 @@ func (m *memory) Change(_ context.Context, c registry.Change) (registry.Outcome,
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	d, err := m.state.WithMirror(m.mirror).Decide(c, registry.IDContext{})
-	if m.changes++; err == nil && d.Record != nil {
+	m.changes++
+	if err == nil && d.Record != nil {
 		value, _ := json.Marshal(d.Record)
 		err = m.state.Apply(m.changes, value)
 	}

@@ -51,7 +51,8 @@ func configPath(subject string) string {
 // VersionNumbers returns a subject's version numbers in order, and those that are not soft-deleted.
 func VersionNumbers(ctx context.Context, registry *sr.Client, subject string, includeDeleted bool) (all, live []int, err error) {
 	live, err = registry.SubjectVersions(ctx, subject)
-	if all = live; includeDeleted && (err == nil || serde.NotFound(err)) {
+	all = live
+	if includeDeleted && (err == nil || serde.NotFound(err)) {
 		all, err = registry.SubjectVersions(sr.WithParams(ctx, sr.ShowDeleted), subject)
 	}
 	return slices.Sorted(slices.Values(all)), live, err

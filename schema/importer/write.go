@@ -54,7 +54,8 @@ type Result struct {
 
 // Write copies versions and settings. It continues after a refusal, and stops at any other error.
 func (w *Writer) Write(ctx context.Context, from Contents) (Result, error) {
-	if w.result = (Result{}); w.versions == nil {
+	w.result = Result{}
+	if w.versions == nil {
 		w.versions, w.settings = map[writtenVersion]bool{}, map[string]settings{}
 	}
 	err := w.writeVersions(ctx, from)
@@ -98,7 +99,8 @@ func (w *Writer) writeVersions(ctx context.Context, from Contents) error {
 			continue
 		}
 		err := w.copy(ctx, v)
-		if missing[key] = err != nil; err == nil && v.deleted {
+		missing[key] = err != nil
+		if err == nil && v.deleted {
 			doomed = append(doomed, v)
 		} else if err == nil {
 			w.versions[v.key()] = true

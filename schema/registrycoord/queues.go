@@ -36,7 +36,8 @@ func (qs queryQueues) run(ctx context.Context, s *registry.State, query func(*re
 	defer cancel()
 	for _, q := range qs {
 		budget := format.NewBudget(q.steps, q.bytes, errTooManySteps)
-		if err := q.run(ctx, s.WithBudget(&budget), query); budget.Spend(0, 0) == nil {
+		err := q.run(ctx, s.WithBudget(&budget), query)
+		if budget.Spend(0, 0) == nil {
 			return err
 		}
 	}

@@ -147,7 +147,8 @@ func (r *Registry) Change(ctx context.Context, c registry.Change) (out registry.
 				d, err = s.Decide(c, registry.IDContext{})
 				return err
 			})
-			if out = d.Outcome; err != nil || d.Record == nil {
+			out = d.Outcome
+			if err != nil || d.Record == nil {
 				return err
 			}
 			return r.createTopic(ctx)

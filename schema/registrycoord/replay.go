@@ -58,7 +58,8 @@ func (r *Registry) replayFromLeader(ctx context.Context, at leadership) error {
 	defer leave()
 	for {
 		var p readResponse
-		if q := (readRequest{at, r.replay}); at.Leader == r.cfg.Self {
+		q := readRequest{at, r.replay}
+		if at.Leader == r.cfg.Self {
 			p, err = r.readAsLeader(ctx, q)
 		} else {
 			p, err = callLeader[readResponse](ctx, r, at, readMethod, q)
@@ -78,7 +79,8 @@ func (r *Registry) apply(p readResponse) error {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.state = r.state.Clone(); p.Reset {
+	r.state = r.state.Clone()
+	if p.Reset {
 		r.state = registry.New()
 	}
 	for _, rec := range p.Records {

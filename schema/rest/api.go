@@ -121,7 +121,8 @@ func (a *API) route(ctx context.Context, c *call, r Request) (any, error) {
 		if !slices.EqualFunc(pattern, parts, func(want, part string) bool { return want == part || strings.HasPrefix(want, "{") && part != "" }) {
 			continue
 		}
-		if status = http.StatusMethodNotAllowed; route.method != r.Method {
+		status = http.StatusMethodNotAllowed
+		if route.method != r.Method {
 			continue
 		}
 		if err := c.parsePath(pattern, parts); err != nil {
@@ -149,11 +150,13 @@ func (c *call) parsePath(pattern, parts []string) (err error) {
 				return registry.Errorf(http.StatusBadRequest, "The subject is not escaped correctly: %v", err)
 			}
 		case "{id}":
-			if c.id = int(number); notNumber != nil {
+			c.id = int(number)
+			if notNumber != nil {
 				return registry.Errorf(http.StatusNotFound, "HTTP 404 Not Found")
 			}
 		case "{version}":
-			if c.version = int(number); strings.EqualFold(part, "latest") {
+			c.version = int(number)
+			if strings.EqualFold(part, "latest") {
 				c.version = registry.LatestVersion
 			} else if notNumber != nil || number < 1 && number != registry.LatestVersion {
 				return registry.Errorf(registry.CodeInvalidVersion,

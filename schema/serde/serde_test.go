@@ -134,7 +134,8 @@ func TestANumberWaitsOnlyForAnOutage(t *testing.T) {
 		_, _, err := c.Decode(t.Context(), []byte{0, 0, 0, 0, 0, 1, 2, 3})
 		require.ErrorIs(t, err, ErrNotFramed)
 		_, err = c.SchemaOf(t.Context(), []byte(number))
-		if require.Equal(t, waits, errors.As(err, new(*UnavailableError)), status); !waits {
+		require.Equal(t, waits, errors.As(err, new(*UnavailableError)), status)
+		if !waits {
 			require.ErrorContains(t, err, "the number 20000001")
 		}
 		_, err = c.SchemaOf(t.Context(), []byte(number+"x"))

@@ -76,7 +76,8 @@ func (g *rig) ask(line, body string, headers ...string) *httptest.ResponseRecord
 	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	r.RemoteAddr = "127.0.0.1:7"
 	for i := 0; i < len(headers); i += 2 {
-		if r.Header.Set(headers[i], headers[i+1]); headers[i] == "Remote" {
+		r.Header.Set(headers[i], headers[i+1])
+		if headers[i] == "Remote" {
 			r.RemoteAddr = headers[i+1]
 		}
 	}

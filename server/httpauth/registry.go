@@ -144,7 +144,8 @@ func (g *Registry) authenticate(r *http.Request, caller *audit.Caller) *registry
 	if !basic && !bearer && hasCertificate(r) {
 		c, err := d.clientFromCertificate(r)
 		caller.Principal = c.Principal
-		if d.cfg.Audit.Login(*caller, "SSL", err); err != nil {
+		d.cfg.Audit.Login(*caller, "SSL", err)
+		if err != nil {
 			return registry.Errorf(registry.CodeUnauthorized, "Your certificate is no login: %v", err)
 		}
 		return nil

@@ -34,7 +34,8 @@ func askRegistry(g *Registry, line, body string, headers ...string) *httptest.Re
 	r := httptest.NewRequest(method, target, strings.NewReader(body))
 	r.RemoteAddr = "127.0.0.1:7"
 	for i := 0; i < len(headers); i += 2 {
-		if r.Header.Set(headers[i], headers[i+1]); headers[i] == "Remote" {
+		r.Header.Set(headers[i], headers[i+1])
+		if headers[i] == "Remote" {
 			r.RemoteAddr = headers[i+1]
 		}
 	}

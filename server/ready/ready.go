@@ -73,7 +73,8 @@ func writeFile(name string, announcement Announcement) error {
 	}
 	defer os.Remove(tmp.Name())
 	_, err = tmp.Write(append(data, '\n'))
-	if cerr := tmp.Close(); err == nil {
+	cerr := tmp.Close()
+	if err == nil {
 		err = cerr
 	}
 	if err == nil {
@@ -142,7 +143,8 @@ func printBanner(out io.Writer, command, version string, b config.Broker, announ
 		fmt.Fprintf(out, "  node       %d (%s) of cluster %s\n", announcement.NodeID, strings.Join(b.Roles, ", "), announcement.ClusterID)
 	}
 	if !b.HasRole(config.RoleBroker) {
-		if flag = " --admin " + announcement.Admin; announcement.Admin == "" {
+		flag = " --admin " + announcement.Admin
+		if announcement.Admin == "" {
 			flag = " -b BROKER:PORT"
 		}
 		fmt.Fprintf(out, "  admin      %s\n  data       %s\n\nTry, in another terminal:\n  %s cluster status%s\n", announcement.Admin, b.MetadataLogDir, command, flag)

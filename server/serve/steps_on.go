@@ -104,7 +104,8 @@ func (d batchDroppingLog) Read(ctx context.Context, tp cluster.TopicPartition, r
 		cut := min(first, r.Bytes)
 		r.Position += cut
 		r.Bytes -= cut
-		if first -= cut; r.Bytes == 0 {
+		first -= cut
+		if r.Bytes == 0 {
 			r.Release()
 			slice.Regions = slice.Regions[1:]
 		}

@@ -104,7 +104,8 @@ func listNodes(img *image.Image, quorum watch.Quorum) []report.Node {
 	}
 	for _, b := range img.Brokers() {
 		node := at(b.ID)
-		if node.Rack = b.Rack; len(b.Listeners) > 0 {
+		node.Rack = b.Rack
+		if len(b.Listeners) > 0 {
 			node.Host = net.JoinHostPort(b.Listeners[0].Host, strconv.Itoa(int(b.Listeners[0].Port)))
 		}
 		switch {
@@ -177,7 +178,8 @@ func (r *Reporter) probeNode(ctx context.Context, q Query, node *report.Node, of
 	if node.Unreached = answer.Unreached; len(node.Unreached) > 0 {
 		note("link-is-broken", report.UnreachableBrokersText(node.Unreached))
 	}
-	if node.Findings = append(node.Findings, answer.Findings...); err != nil {
+	node.Findings = append(node.Findings, answer.Findings...)
+	if err != nil {
 		note("no-answer", err.Error())
 	}
 	if node.Recovery, node.StoreError = answer.Recovery, answer.StoreError; node.Recovery != "" {

@@ -50,7 +50,8 @@ func (r *Reporter) addCost(status *report.Tier, img *image.Image, answers map[cl
 			warnOfPriceMismatch(status, b.ID, first)
 		}
 	}
-	if status.Usage = nil; prices != nil {
+	status.Usage = nil
+	if prices != nil {
 		status.Cost = billing.NewEstimate(r.StoredBytes(), readings, prices)
 	}
 }

@@ -49,7 +49,8 @@ func (r *Reporter) LogLevels(ctx context.Context, query url.Values) (any, error)
 	req, levels := logLevelRequest{Level: query.Get("level")}, make([]report.LogLevel, len(ids))
 	peer.AskAll(slices.All(ids), func(i int, id cluster.BrokerID) {
 		var err error
-		if levels[i].Node = id; id == r.Self {
+		levels[i].Node = id
+		if id == r.Self {
 			levels[i].Level, err = r.serveLogLevel(ctx, peer.Identity{}, req)
 		} else {
 			levels[i].Level, err = askNode[string](ctx, r, img, id, logLevelMethod, req)

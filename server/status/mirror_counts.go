@@ -22,7 +22,8 @@ func CountMirrorTopics(img *image.Image) (counts []report.MirrorCounts) {
 		if !known {
 			c = report.MirrorCounts{Name: t.Mirror(), Detached: true}
 		}
-		if c.Topics++; t.MirrorStopped() != "" {
+		c.Topics++
+		if t.MirrorStopped() != "" {
 			c.Stopped++
 		}
 		byName[c.Name] = c

@@ -84,7 +84,8 @@ func (r *Reporter) rebalancePlan(ctx context.Context, q Query) (report.Rebalance
 	plan := report.RebalancePlan{Moves: []report.Move{}, Stuck: len(planned.Stuck), Unanswered: unanswered}
 	var before, change replicaCounts
 	for _, p := range moves.Partitions(q.img, q.img.Movement().Drained, nil) {
-		if before.add(p.Replicas, 1); p.Pinned {
+		before.add(p.Replicas, 1)
+		if p.Pinned {
 			plan.Skipped++
 		}
 	}
@@ -124,7 +125,8 @@ func (t *replicaCounts) add(replicas []cluster.BrokerID, delta int) {
 		t.replicas, t.leaders = map[cluster.BrokerID]int{}, map[cluster.BrokerID]int{}
 	}
 	for i, id := range replicas {
-		if t.replicas[id] += delta; i == 0 {
+		t.replicas[id] += delta
+		if i == 0 {
 			t.leaders[id] += delta
 		}
 	}
@@ -214,7 +216,8 @@ func (r *Reporter) addReassignmentStatus(ctx context.Context, q Query, c *report
 		n.ReplicaLimit, n.ReplicasCounted = room[n.ID].Limit, room[n.ID].Held
 		if movement.IsDrained(n.ID) {
 			d := request.DrainStatus{Broker: n.ID, Replicas: int32(n.Replicas), Voter: n.Voter}
-			if known.Drains, n.Drain = append(known.Drains, d), report.Draining; d.Done() {
+			known.Drains, n.Drain = append(known.Drains, d), report.Draining
+			if d.Done() {
 				n.Drain = report.Drained
 			}
 		}

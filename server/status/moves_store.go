@@ -33,7 +33,8 @@ func (r *Reporter) movesBlockedByObjectStore(ctx context.Context, img *image.Ima
 	receivers := slices.Sorted(maps.Keys(probes))
 	answers := make([]report.ProbeResult, len(receivers))
 	peer.AskAll(slices.All(receivers), func(i int, id cluster.BrokerID) {
-		if probe := (report.ProbeRequest{Partitions: probes[id]}); id == r.Self {
+		probe := report.ProbeRequest{Partitions: probes[id]}
+		if id == r.Self {
 			answers[i] = r.answerProbe(ctx, probe)
 		} else { // ignore errors: the controller already reports brokers that are down
 			answers[i], _ = askNode[report.ProbeResult](ctx, r, img, id, report.ProbeMethod, probe)

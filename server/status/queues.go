@@ -116,7 +116,8 @@ func (r *Reporter) serveSharePartitionStates(ctx context.Context, _ peer.Identit
 			continue
 		}
 		a := &answers[i]
-		if *a = (sharePartitionLeaderState{Leading: true, LogStart: p.LogStartOffset(), End: p.HighWatermark(), Loaded: loaded[q.Key]}); a.Loaded != nil {
+		*a = sharePartitionLeaderState{Leading: true, LogStart: p.LogStartOffset(), End: p.HighWatermark(), Loaded: loaded[q.Key]}
+		if a.Loaded != nil {
 			q.Start = a.Loaded.Start
 		}
 		if oldest := (recordPosition{tp, max(q.Start, p.LogStartOffset())}); oldest.offset >= a.End {

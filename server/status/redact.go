@@ -93,7 +93,8 @@ func redactCompaction(f finding.Filter, c *report.TierCompaction) *report.TierCo
 		return nil
 	}
 	c = new(*c)
-	if c.Detail = f.RedactText(finding.Code(c.Activity), c.Detail); c.Failure != nil {
+	c.Detail = f.RedactText(finding.Code(c.Activity), c.Detail)
+	if c.Failure != nil {
 		c.Failure = new(*c.Failure)
 		c.Failure.Error = f.RedactText("compaction-error", c.Failure.Error)
 	}

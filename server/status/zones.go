@@ -43,7 +43,8 @@ func (q Query) addCrossZoneTraffic(status *report.Tier, answers map[cluster.Brok
 			zones.GetsFail = append(zones.GetsFail, b.ID)
 		}
 	}
-	if status.ZoneUsage = nil; first == nil {
+	status.ZoneUsage = nil
+	if first == nil {
 		return
 	}
 	zones.ZoneEstimate = *billing.NewZoneEstimate(q.img, q.includesTopic, readings, first.Bucket, first.Prices)

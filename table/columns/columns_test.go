@@ -154,7 +154,8 @@ func TestTypesAndTheirChanges(t *testing.T) {
 	} {
 		_, row := lastRow(t, c.written...)
 		name := fmt.Sprint("case ", i, ": ", string(row["_error"]))
-		if assert.Equal(t, c.want == bad, string(row["_error"]) != "null", name); c.want == bad {
+		assert.Equal(t, c.want == bad, string(row["_error"]) != "null", name)
+		if c.want == bad {
 			assert.NotEqual(t, "null", string(row["_raw"]), name)
 			c.want = "null"
 		}

@@ -185,7 +185,8 @@ func (e *evolution) value(s sample, path string, paths map[any]string) any {
 		}
 		v = map[string]any{"array": items, "map": members}[s.of.kind]
 	default:
-		if paths[v] = path; s.of.kind == "bytes" && e.language == format.Protobuf {
+		paths[v] = path
+		if s.of.kind == "bytes" && e.language == format.Protobuf {
 			v = []byte(v.(string))
 		}
 	}

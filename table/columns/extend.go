@@ -43,7 +43,8 @@ func (l *Layout) Extend(shapes ...*Shape) {
 	l.newExtender(math.MaxInt).addFields(l.root, builtinColumns, true)
 	for _, shape := range shapes {
 		e, lastID := l.newExtender(schemaBudgetBytes), l.lastID
-		if e.addRoot(shape.root.unwrapOptional()); e.spend(0, 0) && l.lastID <= max(lastID, tableColumnsMax) {
+		e.addRoot(shape.root.unwrapOptional())
+		if e.spend(0, 0) && l.lastID <= max(lastID, tableColumnsMax) {
 			continue
 		}
 		l.lastID = lastID
@@ -223,7 +224,8 @@ func (e *layoutExtender) addColumn(parent *column, l label, t *node) {
 func (e *layoutExtender) newColumn(parent *column, name string, l label, t *node) *column {
 	e.lastID++
 	c := &column{NestedField: iceberg.NestedField{ID: e.lastID, Name: name}, label: l}
-	if parent.addChild(c); e.spend(1, budgetBytesPerColumn+e.pathBytes+len(t.avro)) {
+	parent.addChild(c)
+	if e.spend(1, budgetBytesPerColumn+e.pathBytes+len(t.avro)) {
 		e.setColumnType(c, t)
 	}
 	if c.kind == kindJSON && !t.named() {
@@ -241,7 +243,8 @@ func (e *layoutExtender) storesAsJSONText(c *column, t *node) bool {
 
 // setColumnType gives a column the type for t.
 func (e *layoutExtender) setColumnType(c *column, t *node) {
-	if c.kind = t.kind; e.storesAsJSONText(c, t) {
+	c.kind = t.kind
+	if e.storesAsJSONText(c, t) {
 		c.kind = kindJSON
 	}
 	switch c.kind {

@@ -170,10 +170,12 @@ func (j *jsonTypeBuilder) populateNode(t *node, name string, schemas []*jsonsche
 			}
 			properties[name] = s
 		}
-		if s, _ := p.Items.(*jsonschema.Schema); len(p.PrefixItems) == 0 {
+		if len(p.PrefixItems) == 0 {
+			s, _ := p.Items.(*jsonschema.Schema)
 			items = cmp.Or(s, p.Items2020, items)
 		}
-		if s, _ := p.AdditionalProperties.(*jsonschema.Schema); len(p.PatternProperties) == 0 {
+		if len(p.PatternProperties) == 0 {
+			s, _ := p.AdditionalProperties.(*jsonschema.Schema)
 			additional = cmp.Or(s, additional)
 			t.closed = t.closed || p.AdditionalProperties == false
 		}
@@ -297,7 +299,8 @@ func (d *decoding) decodeJSONObjectOrArray(t *node) (v value, err error) {
 		return v, err
 	}
 	start := d.json.InputOffset() - 1
-	if v.set = true; t.kind == kindStruct {
+	v.set = true
+	if t.kind == kindStruct {
 		v, err = d.newNestedValue(len(t.fields))
 	}
 	for err == nil {

@@ -85,7 +85,8 @@ func Open(schema *iceberg.Schema, lastFieldID int, labels string, history []*ice
 			for _, f := range nested.Fields() {
 				child := read(f, depth+1)
 				c.cells += 1 + child.cells
-				if c.addChild(child); child.Branch && depth > 0 && c.kind == kindStruct {
+				c.addChild(child)
+				if child.Branch && depth > 0 && c.kind == kindStruct {
 					c.kind = kindUnion
 				}
 			}

@@ -122,7 +122,8 @@ func (r *Rows) decode(encoded EncodedValue) (_ []value, name string, err error) 
 		return nil, shape.Name, err
 	}
 	t := root
-	if name = shape.Name; t.kind == kindUnion {
+	name = shape.Name
+	if t.kind == kindUnion {
 		t, v = t.fields[v.n].node, v.children[0]
 	}
 	if t.named() {

@@ -313,7 +313,8 @@ func (d *decoding) appendJSON(out []byte, t *node, v *value) []byte {
 		return append(out, '}')
 	default:
 		s, bare := scalarText(t, v)
-		if _ = d.spend(0, len(s)); bare {
+		_ = d.spend(0, len(s))
+		if bare {
 			return append(out, s...)
 		}
 		return appendQuoted(out, s)

@@ -235,7 +235,8 @@ func (c *Copier) trackWaiting(s step, began time.Time, err error) *retryState {
 		return nil
 	}
 	// A leader change is over within moments, and is not worth a log line.
-	if w.failures++; time.Since(w.logged) >= time.Minute && (s != stepRead || time.Since(w.since) > 2*time.Second) {
+	w.failures++
+	if time.Since(w.logged) >= time.Minute && (s != stepRead || time.Since(w.since) > 2*time.Second) {
 		c.log.Warn("waiting to "+string(s), "error", client.ExplainError(err))
 		w.logged = time.Now()
 	}

@@ -88,7 +88,8 @@ func (s *session) checkMissingOffsets(ctx context.Context, chunk *source.Chunk) 
 	if p.cleanup == nil {
 		err := s.retryStep(stepRead, func() error {
 			cleanup, err := s.topic.Cleanup(ctx)
-			if p.cleanup = &cleanup; client.IsAuthorizationError(err) {
+			p.cleanup = &cleanup
+			if client.IsAuthorizationError(err) {
 				return nil // without the cleanup settings, every missing offset counts as a gap
 			}
 			return err

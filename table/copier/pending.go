@@ -163,7 +163,8 @@ func (s *session) extendColumns(ctx context.Context, shapes []*columns.Shape, fr
 // flush writes the buffered records to data files, one day partition at a time.
 func (s *session) flush(ctx context.Context) error {
 	p := &s.pending
-	if p.heldBytes = 0; len(p.held) == 0 {
+	p.heldBytes = 0
+	if len(p.held) == 0 {
 		return nil
 	}
 	// Add schemas in the order of their ids, so that the columns do not depend on the order of the records.

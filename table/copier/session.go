@@ -51,7 +51,8 @@ func (c *Copier) runSession(ctx context.Context) (err error) {
 		return nil
 	}
 	defer func() {
-		if c.goal = cmp.Or(c.goal, &s.first); !errors.Is(err, errOtherWriterCommitted) {
+		c.goal = cmp.Or(c.goal, &s.first)
+		if !errors.Is(err, errOtherWriterCommitted) {
 			c.goal = nil
 		}
 	}()
@@ -67,7 +68,8 @@ func (c *Copier) runSession(ctx context.Context) (err error) {
 		}
 		lag := s.pending.to.Lag(s.first.Ends)
 		arrived := !s.caughtUp && lag == 0 && s.reader.PositionVerified()
-		if s.caughtUp = s.caughtUp || arrived; arrived || s.pending.full() || time.Since(s.committed) >= c.Interval {
+		s.caughtUp = s.caughtUp || arrived
+		if arrived || s.pending.full() || time.Since(s.committed) >= c.Interval {
 			if err := s.commit(ctx); err != nil {
 				return err
 			}
@@ -154,7 +156,8 @@ func (s *session) openTable(ctx context.Context) error {
 // checkCleanupPolicy rejects a compacted topic, unless KeepHistory is set. It then records the cleanup settings in the position.
 func (s *session) checkCleanupPolicy(ctx context.Context) error {
 	cleanup, err := s.topic.Cleanup(ctx)
-	if p := &s.pending; s.KeepHistory { // with KeepHistory, the right to describe the topic's configs is optional
+	p := &s.pending
+	if s.KeepHistory { // with KeepHistory, the right to describe the topic's configs is optional
 		p.to = p.to.WithCleanup(cleanup, p.from)
 		return nil
 	}
@@ -252,7 +255,8 @@ func (s *session) commit(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if s.committed = time.Now(); !p.to.Equal(p.from) {
+	s.committed = time.Now()
+	if !p.to.Equal(p.from) {
 		s.Stats.recordCommit(p.rows, p.bad)
 		if p.bad > 0 {
 			s.log.Warn("some records do not fit the columns; their rows have _raw and _error", "records", p.bad)

@@ -101,7 +101,8 @@ func (s *site) writeEveryType(random *rand.Rand) (rows typedRows) {
 		value, chosen := append([]byte{0, 0, 0, 0, 1}, avroLong(1000)...), []int{}
 		for _, c := range everyType {
 			i := choose(len(c.values))
-			if chosen = append(chosen, i); i < 0 {
+			chosen = append(chosen, i)
+			if i < 0 {
 				value = append(value, 0)
 			} else {
 				value = append(append(value, 2), c.values[i].avro...)

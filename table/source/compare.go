@@ -39,7 +39,8 @@ func (r *Reader) batchAt(ctx context.Context, partition int32, offset int64) (*k
 	req := r.newFetchRequest([]kmsg.FetchRequestTopicPartition{p})
 	// Wait long, since the batch may be in tiered storage, unless a partition is already failing: an outage must not delay the
 	// other partitions repeatedly.
-	if req.MaxWaitMillis = 20; r.PartitionError() == nil {
+	req.MaxWaitMillis = 20
+	if r.PartitionError() == nil {
 		req.MaxWaitMillis = int32(min(r.topic.Conn.Flags.Timeout/2, 5*time.Second).Milliseconds())
 	}
 	resp, err := req.RequestWith(ctx, r.topic.Conn.Broker(int(r.metadata.leaders[partition])))

@@ -214,7 +214,8 @@ func (r *Reader) fetch(req *kmsg.FetchRequest, leader int32, partitions []int32)
 	}
 	limit := 2*r.topic.Conn.Flags.Timeout + time.Minute
 	late := time.AfterFunc(limit, func() { deliver(nil, fmt.Errorf("no answer within %s", limit)) })
-	if resp, err := req.RequestWith(r.life, r.topic.Conn.Broker(int(leader))); late.Stop() {
+	resp, err := req.RequestWith(r.life, r.topic.Conn.Broker(int(leader)))
+	if late.Stop() {
 		deliver(resp, err)
 	}
 }
@@ -316,7 +317,8 @@ func (r *Reader) decodeChunk(u *kmsg.FetchResponseTopicPartition) *Chunk {
 		}
 		if thinned := b.records < b.next-b.base; thinned || b.base > offset {
 			chunk.Hole = cmp.Or(chunk.Hole, &rules.Gap{Cause: rules.Removed, Partition: i, Offset: offset})
-			if chunk.Hole.Resume = b.base; thinned {
+			chunk.Hole.Resume = b.base
+			if thinned {
 				chunk.Hole.Resume = b.next
 			}
 		}

@@ -31,7 +31,8 @@ func (t *Table) Expire(ctx context.Context, now time.Time) error {
 			Snapshots: cmp.Or(int64(orZero(stored.MinSnapshotsToKeep)), keep.Snapshots),
 			AgeMs:     cmp.Or(orZero(stored.MaxSnapshotAgeMs), keep.AgeMs), RefAgeMs: cmp.Or(orZero(stored.MaxRefAgeMs), keep.RefAgeMs),
 		}}
-		if refs = append(refs, ref); name != table.MainBranch {
+		refs = append(refs, ref)
+		if name != table.MainBranch {
 			requirements = append(requirements, table.AssertRefSnapshotID(name, &ref.Head))
 		}
 	}

@@ -52,7 +52,8 @@ func splitURL(url string) (scheme, rest string) {
 	if match := azureURLRegexp.FindStringSubmatch(url); match != nil {
 		return objstore.SchemeAzure, match[2] + "/" + match[1] + match[3]
 	}
-	if scheme, rest, _ = strings.Cut(url, ":"); strings.HasPrefix(url, "/") {
+	scheme, rest, _ = strings.Cut(url, ":")
+	if strings.HasPrefix(url, "/") {
 		return objstore.SchemeFile, url
 	}
 	if scheme == "s3a" || scheme == "s3n" {

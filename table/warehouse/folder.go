@@ -81,7 +81,8 @@ func (f *folderCatalog) listVersionsAndRepairHintFile(ctx context.Context) ([]me
 		if err == nil || errors.Is(err, objstore.ErrNotFound) || errors.Is(err, objstore.ErrTooLarge) {
 			_, err = f.files.Put(ctx, key, objstore.NewBytesBody([]byte(want)), objstore.PutOptions{ContentType: "text/plain", DefaultClass: true})
 		}
-		if wrote = want; err != nil {
+		wrote = want
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -139,7 +140,8 @@ func (f *folderCatalog) probeConditionalWrites(ctx context.Context) error {
 		}
 		err := guard.InspectWith(ctx, key)
 		_ = guard.Delete(ctx, key) // if this fails, maintenance deletes the probe object
-		if f.probed = err == nil; err != nil {
+		f.probed = err == nil
+		if err != nil {
 			return err
 		}
 	}

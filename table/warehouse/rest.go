@@ -32,7 +32,8 @@ type restCatalog struct {
 func (r *restCatalog) call(ctx context.Context, do func(context.Context) error) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, r.timeout)
 	defer cancel()
-	if r.refused.Store(false); r.client == nil {
+	r.refused.Store(false)
+	if r.client == nil {
 		err = r.connect(ctx)
 	}
 	if err == nil {
@@ -121,7 +122,8 @@ func (r *restCatalog) commit(ctx context.Context, requirements []table.Requireme
 		return err
 	})
 	// Java catalogs also answer 400 if a commit to another branch has taken the sequence number.
-	if base := r.loaded; errors.Is(err, rest.ErrBadRequest) {
+	base := r.loaded
+	if errors.Is(err, rest.ErrBadRequest) {
 		if _, url, loadErr := r.load(ctx); loadErr == nil && url != base {
 			return ErrConflict
 		}

@@ -33,7 +33,8 @@ func (t *Table) Summarize(ctx context.Context) (Summary, error) {
 	}
 	entries, err := t.liveFiles(ctx)
 	for _, e := range entries {
-		if s.Files, s.Bytes = s.Files+1, s.Bytes+e.Bytes; !recounted[e.Path] {
+		s.Files, s.Bytes = s.Files+1, s.Bytes+e.Bytes
+		if !recounted[e.Path] {
 			s.Rows, s.Bad = s.Rows+e.rows, s.Bad+e.bad
 		}
 	}
@@ -65,7 +66,8 @@ func (t *Table) countFilesWithDeletes(ctx context.Context, s *Summary) (map[stri
 		if err != nil {
 			return nil, fmt.Errorf("count the rows that delete files leave: %w", err)
 		}
-		if s.Rows += batch.NumRows(); reason != "" {
+		s.Rows += batch.NumRows()
+		if reason != "" {
 			s.Bad += batch.NumRows() - int64(batch.Column(0).NullN())
 		}
 		batch.Release()

@@ -161,7 +161,8 @@ func (t *Table) Load(ctx context.Context) error {
 		return rules.Stopf("the table is no longer partitioned by the day of %s; restore that column and that partitioning", columns.Timestamp)
 	}
 	t.meta, t.layout, t.metaURL, t.position, t.spec = meta, layout, url, position, specs[byDay]
-	if t.positionAt = 0; gap == nil {
+	t.positionAt = 0
+	if gap == nil {
 		t.positionAt = orZero(meta.CurrentSnapshot()).SnapshotID
 	}
 	return gap

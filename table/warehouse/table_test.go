@@ -88,12 +88,14 @@ func TestThePositionAfterAnotherEngineHasCommitted(t *testing.T) {
 			if c.expire {
 				w.edit(table.NewRemoveSnapshotsUpdate(own, false))
 			}
-			if versions := w.keys(".metadata.json"); c.noHistory {
+			versions := w.keys(".metadata.json")
+			if c.noHistory {
 				require.NoError(t, w.files.Delete(t.Context(), versions[:len(versions)-1]...))
 			}
 			var gaps rules.Gaps
 			for _, tbl := range []*Table{w.Table, w.warehouse.Table("events")} { // a running writer and a new one
-				if err := tbl.Load(t.Context()); c.gap {
+				err := tbl.Load(t.Context())
+				if c.gap {
 					require.ErrorAs(t, err, &gaps)
 					require.Equal(t, rules.Gaps{{Cause: rules.RolledBack, Snapshot: 7, Offsets: []int64{2}}}, gaps)
 				} else {

@@ -250,7 +250,8 @@ func (a *Archiver) Wake(tp cluster.TopicPartition) {
 		t = &partitionTask{tp: tp}
 		a.tasks[tp] = t
 	}
-	if t.rechecks = 0; t.timer == nil {
+	t.rechecks = 0
+	if t.timer == nil {
 		a.enqueueLocked(t)
 	}
 }
@@ -283,7 +284,8 @@ func (a *Archiver) scheduleReplicationRecheck(t *partitionTask) {
 	t.recheck = time.AfterFunc(firstRecheckDelay<<t.rechecks, func() {
 		a.mu.Lock()
 		defer a.mu.Unlock()
-		if t.recheck = nil; t.timer == nil {
+		t.recheck = nil
+		if t.timer == nil {
 			a.enqueueLocked(t)
 		}
 	})

@@ -55,7 +55,8 @@ func (p *uploadPipeline) run(ctx context.Context, first locallog.SegmentInfo) er
 	p.startUpload(flying, layout, first)
 	for len(p.attempts) > 0 {
 		f := p.attempts[0]
-		if <-f.done; f.err != nil {
+		<-f.done
+		if f.err != nil {
 			p.t.timeout.Failed(f.err)
 			return f.err
 		}

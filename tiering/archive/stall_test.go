@@ -26,7 +26,8 @@ func TestDecidedPartOfASegment(t *testing.T) {
 		st := partition.Status{LastStableOffset: 6, FlushedOffset: 10, Segments: []locallog.SegmentInfo{{Next: 10, Sealed: true}, {Base: 10, Next: 10}}}
 		require.Empty(t, w.stablePrefixIfStalled(s, st))
 		s.now = s.now.Add(stableOffsetStallTimeout)
-		if change(&s, &st); name == "" {
+		change(&s, &st)
+		if name == "" {
 			require.Equal(t, []locallog.SegmentInfo{{Next: 6, Sealed: true}}, w.stablePrefixIfStalled(s, st))
 		} else {
 			require.Empty(t, w.stablePrefixIfStalled(s, st), name)

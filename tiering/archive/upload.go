@@ -118,7 +118,8 @@ func (a *Archiver) uploadStateOf(r Replica) uploadState {
 	s.urgentBelow = a.expeditedUploadEndOffset(r.TopicPartition())
 	s.archivable, s.epoch = r.Archivable(s.summary.RemoteEnd)
 	epoch, leads := r.Leading()
-	if s.leading = leads; epoch != s.epoch { // leadership changed between the two reads
+	s.leading = leads
+	if epoch != s.epoch { // leadership changed between the two reads
 		s.leading, s.archivable = false, nil
 	}
 	return s
@@ -352,7 +353,8 @@ func firstSegmentWithBatches(r Replica, offered []locallog.SegmentInfo, from clu
 			return segment, false, err
 		}
 		_, err = batchPositionAtOffset(view.Handle.File(), view.Bytes, from)
-		if view.Release(); !errors.Is(err, errNoBatch) {
+		view.Release()
+		if !errors.Is(err, errNoBatch) {
 			return segment, true, nil // the upload reports any other error
 		}
 	}

@@ -135,7 +135,8 @@ func (k *Writer) advancePartitionFlush(it *FlushItem) error {
 	if it.Held = it.Damaged; it.Held {
 		return damage
 	}
-	if it.Done, it.Held = !held, held; held {
+	it.Done, it.Held = !held, held
+	if held {
 		it.Why = fmt.Sprintf("an open transaction at offset %d holds back the records from offset %d on; see `strandline txn list`", s.OldestTxn.First, uploadedEndOffset(&s))
 	}
 	return nil

@@ -208,7 +208,8 @@ func (k *Writer) saveNewShareGroupState(ctx context.Context) {
 			return err == nil || errors.Is(err, errNotWriter)
 		})
 		cancel()
-		if failures++; len(due) == 0 {
+		failures++
+		if len(due) == 0 {
 			failures = 0
 		}
 		pause = time.After(backoff.Pause(failures, time.Second, 4*time.Second))

@@ -133,7 +133,8 @@ func NewZoneEstimate(img *image.Image, includeTopic func(*image.Topic) bool, rea
 		} else if !t.Internal && e.Complete() {
 			l := plan.trafficOf(t, flows[t.ID])
 			row.Switch, loads = plan.saving(l), append(loads, l)
-			if tuned := plan; l.untuned > 0 {
+			tuned := plan
+			if l.untuned > 0 {
 				tuned.bucket.Adaptive = false
 				row.Switch.Tuned = tuned.saving(tuned.trafficOf(t, flows[t.ID]))
 			}
@@ -186,7 +187,8 @@ func (c *ZoneCost) reprice(prices config.Prices) {
 	c.DollarsPerMonth = 0
 	for _, cause := range ZoneCauses() {
 		p := c.Causes[cause]
-		if p.reprice(prices); cause != UnknownCause {
+		p.reprice(prices)
+		if cause != UnknownCause {
 			c.DollarsPerMonth += p.DollarsPerMonth
 		}
 	}

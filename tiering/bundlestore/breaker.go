@@ -57,7 +57,8 @@ func (b *circuitBreaker) recordRefusal(now time.Time) (shouldProbe bool) {
 
 func (b *circuitBreaker) recordProbe(err error, now time.Time) {
 	b.probing, b.probeAt = false, now.Add(probeEvery)
-	if b.cause = err; err == nil {
+	b.cause = err
+	if err == nil {
 		b.period++
 	}
 }

@@ -204,7 +204,8 @@ func (d *deleter) deleteExpired(ctx context.Context) error {
 			d.clock.addSample(reached, time.Now())
 		}
 		if d.clock.lowerBound(began).Sub(info.Modified) < age {
-			if kept = true; info.Modified.After(newest) {
+			kept = true
+			if info.Modified.After(newest) {
 				newest = info.Modified
 			}
 		} else if old = append(old, info); len(old) == deleteBatch {
@@ -220,10 +221,12 @@ func (d *deleter) deleteExpired(ctx context.Context) error {
 		d.clock.addSample(newest, time.Now())
 	}
 	err := cmp.Or(d.delete(ctx, old), undeleted)
-	if d.found = kept || err != nil; err == nil && d.Used() {
+	d.found = kept || err != nil
+	if err == nil && d.Used() {
 		d.from = next
 	}
-	if d.clock.dropOldSamples(began, age); err == nil && !kept {
+	d.clock.dropOldSamples(began, age)
+	if err == nil && !kept {
 		d.listed, d.clock = began, nil
 	}
 	return err

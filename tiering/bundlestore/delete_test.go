@@ -27,7 +27,8 @@ type skewed struct {
 func (s skewed) List(ctx context.Context, prefix, after string) iter.Seq2[objstore.Info, error] {
 	return func(yield func(objstore.Info, error) bool) {
 		for info, err := range s.Store.List(ctx, prefix, after) {
-			if info.Modified = info.Modified.Add(s.by).Truncate(time.Second); !yield(info, err) {
+			info.Modified = info.Modified.Add(s.by).Truncate(time.Second)
+			if !yield(info, err) {
 				return
 			}
 		}
@@ -202,7 +203,8 @@ func (s *watched) List(ctx context.Context, prefix, after string) iter.Seq2[objs
 		if s.noList.Load() {
 			return func(yield func(objstore.Info, error) bool) { yield(objstore.Info{}, objstore.ErrUnavailable) }
 		}
-		if s.after.Store(after); after == "" {
+		s.after.Store(after)
+		if after == "" {
 			s.whole.Add(1)
 		}
 	}

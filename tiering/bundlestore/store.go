@@ -132,12 +132,14 @@ func (s *Store) admitRequest(d *verbBreaker) error {
 	if d.cause == nil {
 		return nil
 	}
-	if probe := d.probe; d.recordRefusal(time.Now()) {
+	probe := d.probe
+	if d.recordRefusal(time.Now()) {
 		s.spawn(func() {
 			err := s.runWithTimeout(probe)
 			s.mu.Lock()
 			defer s.mu.Unlock()
-			if d.recordProbe(err, time.Now()); err == nil {
+			d.recordProbe(err, time.Now())
+			if err == nil {
 				s.cfg.Logger.Info("bucket topics use the object store again", "verb", d.verb)
 			}
 		})

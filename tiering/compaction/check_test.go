@@ -96,7 +96,8 @@ func (w *world) check() error {
 		if !r.visible() || last == r {
 			continue
 		}
-		if last.hid = time.Now(); c.records[last.offset] == nil {
+		last.hid = time.Now()
+		if c.records[last.offset] == nil {
 			return fmt.Errorf("key %q is back at its value of offset %d", r.key, r.offset)
 		}
 		if last.offset < summary.CleanPoint {

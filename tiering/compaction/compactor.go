@@ -222,7 +222,8 @@ func (c *Compactor) dispatch(workerDone chan<- struct{}) int {
 // startPartitionWorker runs a task on a new worker goroutine. c.mu is held.
 func (c *Compactor) startPartitionWorker(t *partitionTask, cleaner config.Cleaner, urgent bool, ended chan<- struct{}) {
 	ctx, cancel := context.WithCancel(t.ctx)
-	if t.running = true; !urgent {
+	t.running = true
+	if !urgent {
 		t.interrupt = cancel
 	}
 	c.workers.Begin(urgent)
@@ -287,7 +288,8 @@ func (c *Compactor) recordWorkerOutcome(turn *workerTurn, err error, backoff tim
 	}
 	t.failures = 0
 	for _, u := range t.readFailures {
-		if t.planSummary.wake = due.Earliest(t.planSummary.wake, u.retryAt); !turn.worked {
+		t.planSummary.wake = due.Earliest(t.planSummary.wake, u.retryAt)
+		if !turn.worked {
 			t.pause = min(t.pause, u.retryAt.Sub(turn.s.now))
 		}
 	}

@@ -60,7 +60,8 @@ func TestEveryWaitCountsAsOverdue(t *testing.T) {
 					require.Len(t, w.catalog.Requests(), before)
 				}
 				waits.Store(false)
-				if w.replica.SetWritableError(nil); name == "recovery" {
+				w.replica.SetWritableError(nil)
+				if name == "recovery" {
 					w.cfg.Due.Add(w.replica.TP) // the end of a hold changes the topic
 				}
 				w.ends()

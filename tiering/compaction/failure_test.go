@@ -126,7 +126,8 @@ func TestKillAfterEveryStep(t *testing.T) {
 	everyCall(t, func(w *world, i int) func() bool {
 		var calls atomic.Int64
 		w.cfg.Hook = func(step string) {
-			if steps[step] = true; int(calls.Add(1))-1 == i {
+			steps[step] = true
+			if int(calls.Add(1))-1 == i {
 				runtime.Goexit()
 			}
 		}

@@ -146,7 +146,8 @@ type rewriteJob struct {
 func (s *planner) smallestRewriteOutputBytes() int64 {
 	least := int64(math.MaxInt64)
 	for i, r := range s.rewriteReasons() {
-		if o := &s.objects[i]; r != noReason {
+		o := &s.objects[i]
+		if r != noReason {
 			least = min(least, o.bytes()-s.deadBytes(o))
 		}
 	}

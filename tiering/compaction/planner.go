@@ -108,7 +108,8 @@ func (s *planner) removableBytes(o *liveObject, purgeTombstones bool) int64 {
 	if purgeTombstones {
 		dead, markers = dead+float64(c.Object.TombstoneBytes), removableMarkers(c)
 	}
-	if first := c.Object.First; s.straddlesLogStart(o) {
+	first := c.Object.First
+	if s.straddlesLogStart(o) {
 		dead += (float64(c.RecordBytes) - dead) * float64(s.summary.LogStart-first) / float64(o.End-first)
 	}
 	data := max(o.bytes()-c.Markers*txnMarkerBatchBytes, 1)

@@ -81,7 +81,8 @@ func runSeed(w *world, seed uint64) {
 			w.pass(time.Duration(rng.IntN(3000)) * time.Millisecond)
 			w.set(func(s *config.Topic) { s.TierCompacted = true })
 		case 6:
-			if s := w.summary(); seed%4 >= 2 {
+			s := w.summary()
+			if seed%4 >= 2 {
 				w.deleteRecords(s.LogStart + cluster.Offset(rng.Int64N(int64(s.RemoteEnd-s.LogStart)/3+1)))
 			}
 		}

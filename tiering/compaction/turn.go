@@ -111,7 +111,8 @@ func (t *workerTurn) run(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	if t.waits = noRoom || !t.s.indexRoom; noRoom {
+	t.waits = noRoom || !t.s.indexRoom
+	if noRoom {
 		t.setActivity(WaitingForRoom, "remote.cache.dir has no room for the output of a rewrite")
 	}
 	return nil

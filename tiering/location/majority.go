@@ -41,7 +41,8 @@ func (c *Checker) pollClaims(ctx context.Context) claimTally {
 	})
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if sum.at = time.Now(); ctx.Err() == nil {
+	sum.at = time.Now()
+	if ctx.Err() == nil {
 		c.claims = sum
 	}
 	return sum

@@ -48,7 +48,8 @@ func checkStoreHasLiveSegments(ctx context.Context, store objstore.Store, c watc
 			if s.Generation > sum.Generation {
 				continue
 			}
-			if total++; sizes[s.Key] != s.Object.ObjectBytes {
+			total++
+			if sizes[s.Key] != s.Object.ObjectBytes {
 				bad, example = bad+1, s.Key
 			}
 		}

@@ -162,7 +162,8 @@ func (o *Ownership) checkOwner(ctx context.Context) (manifest.Layout, error) {
 			return manifest.Layout{}, err
 		}
 		o.mu.Lock()
-		if o.foreign = err; err == nil {
+		o.foreign = err
+		if err == nil {
 			o.owner, o.checked = now, time.Now()
 		}
 		o.mu.Unlock()

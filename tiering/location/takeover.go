@@ -86,7 +86,8 @@ func (o *Ownership) AwaitClaimsExpired(ctx context.Context, onPoll func(left tim
 			if c.Claim == seen[id].Claim {
 				continue
 			}
-			if since = time.Now(); seen != nil && !c.Released {
+			since = time.Now()
+			if seen != nil && !c.Released {
 				changes[id]++
 			}
 			if changes[id] >= renewalsProvingLiveness {

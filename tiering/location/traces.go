@@ -41,7 +41,8 @@ func (o *Ownership) dataFolders(ctx context.Context) (folders []string, _ error)
 				folders = append(folders, folder)
 			}
 			if listed++; data || listed == searchKeysPerListing {
-				if after, more = info.Key, true; nested {
+				after, more = info.Key, true
+				if nested {
 					after = root + folder + "0" // '0' follows '/', so this skips the folder
 				}
 				break

@@ -280,7 +280,8 @@ func Decode(key string, b []byte) (*Manifest, error) {
 	m.Deleted, m.Internal = flags&flagDeleted != 0, flags&flagInternal != 0
 	m.LogStart, m.RemoteEnd, m.LiveStart = cluster.Offset(d.varint()), cluster.Offset(d.varint()), cluster.Offset(d.varint())
 	if d.compacted {
-		if m.Generation, m.Floor = d.nonNegative(), cluster.Offset(d.varintIn(0, math.MaxInt64)); !m.Compacted() {
+		m.Generation, m.Floor = d.nonNegative(), cluster.Offset(d.varintIn(0, math.MaxInt64))
+		if !m.Compacted() {
 			d.fail("version 2 without a generation")
 		}
 	}

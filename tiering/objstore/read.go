@@ -16,7 +16,8 @@ func ReadRange(ctx context.Context, s Store, key string, off, n int64) ([]byte, 
 	}
 	buf := make([]byte, n)
 	_, err = io.ReadFull(r, buf)
-	if cerr := r.Close(); err == nil {
+	cerr := r.Close()
+	if err == nil {
 		err = cerr
 	}
 	if err != nil {
@@ -39,7 +40,8 @@ func ReadAll(ctx context.Context, s Store, key string, maxBytes int64) ([]byte, 
 		return nil, err
 	}
 	b, err := io.ReadAll(io.LimitReader(r, maxBytes+1))
-	if cerr := r.Close(); err == nil && int64(len(b)) <= maxBytes {
+	cerr := r.Close()
+	if err == nil && int64(len(b)) <= maxBytes {
 		err = cerr
 	}
 	if err != nil {

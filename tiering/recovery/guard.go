@@ -231,7 +231,8 @@ func (g *Guard) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-lost: // the store may have been down or slow at the start
-			if lost = nil; g.cfg.Ownership.FoundDiskCopyAtStart() && g.cfg.Metadata.Image().Clustered() {
+			lost = nil
+			if g.cfg.Ownership.FoundDiskCopyAtStart() && g.cfg.Metadata.Image().Clustered() {
 				if err := g.blockWritesUntilStoreCompared(causeForeignClaim); err != nil {
 					g.cfg.Logger.Warn("the pending comparison with the object store could not be recorded", "err", err)
 				}

@@ -35,7 +35,8 @@ func (p Progress) Hiding(hides finding.Filter) any {
 	if plan.HiddenTopics = len(p.Plan.Topics) - len(plan.Topics); plan.HiddenTopics > 0 {
 		plan.Warnings = append(plan.Warnings, fmt.Sprintf("the recovery also covers topics that you may not describe (topics: %d)", plan.HiddenTopics))
 	}
-	if p.Plan = &plan; len(plan.Obstacles) > 0 {
+	p.Plan = &plan
+	if len(plan.Obstacles) > 0 {
 		p.Error = strings.Join(plan.Obstacles, "\n")
 	}
 	return p

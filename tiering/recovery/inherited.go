@@ -96,7 +96,8 @@ func (p *planner) snapshotOf(t *foundTopic) *backup.Snapshot {
 
 // listTopicsInheritingRestoredConfigs lists what the restored broker configs change for the topics that this cluster has.
 func (p *planner) listTopicsInheritingRestoredConfigs() {
-	if p.plan.Inheritors = nil; !p.recoversAll {
+	p.plan.Inheritors = nil
+	if !p.recoversAll {
 		return
 	}
 	for t := range p.img.Topics() {
@@ -174,7 +175,8 @@ func differences(was, now config.Layers, known func(config.Key) bool, replicatio
 			continue
 		case v.Name == policyKey && old.Tiered && old.CleanupPolicy.Compact():
 			// An inherited cleanup.policy never compacts a tiered topic. Drop "compact", so that the override does not start to.
-			if d.Now = ""; old.CleanupPolicy.Delete() {
+			d.Now = ""
+			if old.CleanupPolicy.Delete() {
 				d.Now = "delete"
 			}
 			d.Own = d.Now != offered

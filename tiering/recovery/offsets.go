@@ -35,7 +35,8 @@ func (p *planner) planOffsets() {
 				if t == nil || partition >= t.Partitions || taken[at] || !t.restoresGroupOffsetsFrom(&b, share) {
 					return nil
 				}
-				if taken[at] = true; later[image.GroupExclusion(id)] {
+				taken[at] = true
+				if later[image.GroupExclusion(id)] {
 					leftOut[id] = true
 					return nil
 				}
@@ -48,7 +49,8 @@ func (p *planner) planOffsets() {
 			later = later.with(b.Snapshot.Settled)
 		}
 	}
-	if p.plan.Groups = len(p.offsets) + len(p.queues); len(leftOut) > 0 {
+	p.plan.Groups = len(p.offsets) + len(p.queues)
+	if len(leftOut) > 0 {
 		p.plan.LeftOut.Groups = slices.Sorted(maps.Keys(leftOut))
 		p.warn(newFinding("deleted-groups-are-left-out"), "these groups were deleted since the loss, and their offsets do not return: %s", joinTruncated(p.plan.LeftOut.Groups, ", "))
 	}

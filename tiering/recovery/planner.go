@@ -157,7 +157,8 @@ func (p *planner) planTopic(t *foundTopic) {
 	var unerased []string
 	for n := range t.Partitions {
 		part := p.planPartition(t, p.partition(cluster.TopicPartition{Topic: t.ID, Partition: n}))
-		if out.Partitions = append(out.Partitions, part); part.ErasedMayRemain {
+		out.Partitions = append(out.Partitions, part)
+		if part.ErasedMayRemain {
 			unerased = append(unerased, fmt.Sprintf("%s-%d", t.Name, n))
 		}
 	}

@@ -72,7 +72,8 @@ func (p *scannedPartition) classifyUnreferencedObjects(ctx context.Context, w ma
 
 func drain[T any](all iter.Seq2[T, error], onProgress func()) error {
 	for _, err := range all {
-		if onProgress(); err != nil {
+		onProgress()
+		if err != nil {
 			return err
 		}
 	}
@@ -86,7 +87,8 @@ func (p *scannedPartition) collectReplaced(ctx context.Context, w manifest.Write
 			break
 		}
 		x, err := segmentobject.OpenIndex(ctx, w.Store, key, p.sizes[key])
-		if onProgress(); isDamage(err) || errors.Is(err, objstore.ErrArchived) {
+		onProgress()
+		if isDamage(err) || errors.Is(err, objstore.ErrArchived) {
 			continue
 		} else if err != nil {
 			return err

@@ -159,7 +159,8 @@ func (s *Service) startOrJoinJob(r Request, id string) (*job, error) {
 		defer close(j.ended)
 		plan, err := s.run(s.ctx, j)
 		j.update(func(p *Progress) {
-			if p.State, p.Step, p.Plan = Done, "", plan; err != nil {
+			p.State, p.Step, p.Plan = Done, "", plan
+			if err != nil {
 				p.State, p.Error, p.refusedLoss = Failed, err.Error(), errors.Is(err, errDataLossNotAccepted)
 			}
 		})

@@ -156,7 +156,8 @@ func (p *planner) topicLosingRecordsUnder(addedBrokerConfigs map[string]string) 
 	for t := range p.img.Topics() {
 		l := config.Layers{Topic: t.Configs, Cluster: p.defaults, Static: p.static, TieredByDefault: t.TieredByDefault}
 		before := retentionLimitsOf(config.EffectiveTopic(l))
-		if l.Cluster = after; !t.Internal && retentionLimitsOf(config.EffectiveTopic(l)).lessThan(before) {
+		l.Cluster = after
+		if !t.Internal && retentionLimitsOf(config.EffectiveTopic(l)).lessThan(before) {
 			return t.Name
 		}
 	}

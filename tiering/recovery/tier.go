@@ -139,7 +139,8 @@ func (r *Recovery) scanPartition(ctx context.Context, w manifest.Writer, part *p
 		}
 		sizes[info.Key] = info.Bytes
 	}
-	if sum := part.summary; len(sizes) == 0 {
+	sum := part.summary
+	if len(sizes) == 0 {
 		part.manifestKnown = true
 		if !part.tiered {
 			part.lost = nil // never tiered: the hole has nothing to do with the metadata

@@ -165,7 +165,8 @@ func (l *Log) runQueuedLookups() {
 		l.reach.mu.Lock()
 		switch r.busy = found && err == nil; {
 		case r.busy:
-			if r.failures = 0; r.end == at {
+			r.failures = 0
+			if r.end == at {
 				// The object may have been replaced during the lookup.
 				r.end, r.objects, r.generation = seg.End, append(r.objects, foundObject{seg.ID, seg.End}), generation
 			}

@@ -132,7 +132,8 @@ func (l *Log) findPartitionsOf(ids map[cluster.SegmentID]bool) bool {
 				continue
 			}
 			l.cached.recordUse(tp, seg.ID)
-			if delete(ids, seg.ID); len(ids) == 0 {
+			delete(ids, seg.ID)
+			if len(ids) == 0 {
 				return true
 			}
 		}

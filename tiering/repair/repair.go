@@ -132,7 +132,8 @@ func (r *Repairer) repairAll() {
 				t.due = time.Now().Add(time.Duration(max(1, slices.Index(state.Replicas, r.cfg.Self))) * followerRepairDelayStep)
 			}
 		}
-		if tasks[o.Segment.ID] = t; !blocked[o.Partition] && !time.Now().Before(t.due) {
+		tasks[o.Segment.ID] = t
+		if !blocked[o.Partition] && !time.Now().Before(t.due) {
 			r.attemptRepair(p, o, t)
 		}
 		blocked[o.Partition] = blocked[o.Partition] || t.blocks

@@ -104,7 +104,8 @@ func (r *Repairer) handleExchange(ctx context.Context, from peer.Identity, their
 // addPeerFindings records the bad objects reported by another broker. It fails if the metadata cannot be brought up
 // to date, since reports about unknown segments are dropped.
 func (r *Repairer) addPeerFindings(ctx context.Context, findings []remotelog.Finding) error {
-	if r.cfg.Remote.AddUnconfirmedFindings(findings); len(findings) == 0 {
+	r.cfg.Remote.AddUnconfirmedFindings(findings)
+	if len(findings) == 0 {
 		return nil
 	}
 	defer r.cfg.Remote.AddUnconfirmedFindings(findings)

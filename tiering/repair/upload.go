@@ -135,13 +135,15 @@ func (r *Repairer) uploadAndSwap(p *partition.Partition, old catalog.Segment, ob
 	options := object.PutOptions()
 	options.DefaultClass = p.Settings().TierCompacted
 	err := upload.Put(ctx, r.cfg.Store, span.Key, object, options, allowed)
-	if t.timeout.Failed(err); err == nil {
+	t.timeout.Failed(err)
+	if err == nil {
 		swap := request.SwapSegments{Partition: tp, LeaderEpoch: epoch, Inputs: []cluster.SegmentID{old.ID}, Output: span.ID, Object: object.Summary()}
 		err = r.swapIfConfirmed(swap, location.Object{Key: span.Key, Bytes: object.Size()}, bad)
 	} else if !errors.Is(err, objstore.ErrExists) && !errors.Is(err, objstore.ErrUploadNotAborted) {
 		return err
 	}
-	if *in = (uploadIntent{}); err != nil {
+	*in = uploadIntent{}
+	if err != nil {
 		// If this request fails too, the sweeper cleans up the upload after its deadline.
 		_ = r.submit(request.AbandonSegment{Partition: tp, LeaderEpoch: epoch, ID: span.ID})
 		return err

@@ -161,7 +161,8 @@ func (o *Object) ReadAt(p []byte, off int64) (int, error) {
 		}
 		part := p[:min(int64(len(p)), file.end-off)]
 		m, err := file.r.ReadAt(part, off+file.shift)
-		if n += m; m < len(part) {
+		n += m
+		if m < len(part) {
 			if err == nil || errors.Is(err, io.EOF) {
 				err = io.ErrUnexpectedEOF
 			}
@@ -177,7 +178,8 @@ func (o *Object) ReadAt(p []byte, off int64) (int, error) {
 		return n, io.EOF
 	}
 	m := copy(p, o.tail[at:])
-	if n += m; m < len(p) {
+	n += m
+	if m < len(p) {
 		return n, io.EOF
 	}
 	return n, nil

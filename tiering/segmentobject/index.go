@@ -226,7 +226,8 @@ func (x *Index) FindTimestamp(ts int64, from cluster.Offset) (r Range, ok bool) 
 	}
 	r.Start = x.offsets.lastPositionBefore(r.End)
 	if f, ok := x.Find(from); ok && f.Start > r.Start {
-		if r.Start = f.Start; f.End >= r.End {
+		r.Start = f.Start
+		if f.End >= r.End {
 			r.End = x.footer.SegmentBytes
 		}
 	}

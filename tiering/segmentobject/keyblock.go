@@ -99,7 +99,8 @@ func (w *keyWriter) flush() {
 
 // finish flushes the last frame and returns the key block's section entry, or nil if the writer gave up.
 func (w *keyWriter) finish() []Section {
-	if w.flush(); w.gaveUp {
+	w.flush()
+	if w.gaveUp {
 		return nil
 	}
 	return []Section{w.section}

@@ -85,7 +85,8 @@ func TestInterruptedRunReportsLatencyAndDeletesItsObjects(t *testing.T) {
 		defer cancel()
 		results := map[string]Result{}
 		Run(ctx, configFor(store), func(r Result) {
-			if results[r.Check] = r; r.Check == "write" {
+			results[r.Check] = r
+			if r.Check == "write" {
 				cancel()
 			}
 		})

@@ -84,7 +84,8 @@ func (s *Sweeper) deleteObsoleteObjects(ctx context.Context, r Replica, epoch cl
 		if seg.State == catalog.Live {
 			continue
 		}
-		if next = due.Earliest(next, s.deletionGracePeriodEnd(seg)); s.deletable(seg, omitted) {
+		next = due.Earliest(next, s.deletionGracePeriodEnd(seg))
+		if s.deletable(seg, omitted) {
 			ripe = append(ripe, seg)
 		}
 		if left--; left <= 0 || len(ripe) == deletesPerRoundMax {

@@ -57,7 +57,8 @@ func (s *Sweeper) writeManifests(ctx context.Context) {
 			s.manifestErrs[tp] = err
 			return now
 		}
-		if slots <- struct{}{}; ctx.Err() != nil || len(failed) > 0 {
+		slots <- struct{}{}
+		if ctx.Err() != nil || len(failed) > 0 {
 			<-slots
 			return now // the store has probably failed; the next round tries again
 		}
@@ -103,7 +104,8 @@ func (s *Sweeper) refreshManifest(ctx context.Context, r Replica, epoch cluster.
 	}
 	s.mu.Lock()
 	failedBefore := s.manifestErrs[tp] != nil
-	if s.manifestErrs[tp] = err; err == nil {
+	s.manifestErrs[tp] = err
+	if err == nil {
 		delete(s.manifestErrs, tp)
 	}
 	s.mu.Unlock()

@@ -142,7 +142,8 @@ func (b *broker) startTier() {
 
 func (b *broker) stop() {
 	for i := len(b.closers) - 1; i >= 0; i-- {
-		if err := b.closers[i](); !b.killed {
+		err := b.closers[i]()
+		if !b.killed {
 			require.NoError(b.t, err)
 		}
 	}

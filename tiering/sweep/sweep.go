@@ -255,7 +255,8 @@ func (s *Sweeper) sweepOnce(ctx context.Context) {
 			errImports := s.deleteAbandonedImports(ctx, tp, epoch)
 			ripens, errDead := s.deleteObsoleteObjects(ctx, r, epoch, oldest)
 			err = errors.Join(errEdge, err, errImports, errDead, s.deleteSupersededManifests(ctx, tp, epoch, oldest))
-			if alone = !errors.Is(err, errUnconfirmed); err == nil {
+			alone = !errors.Is(err, errUnconfirmed)
+			if err == nil {
 				next = due.Earliest(expires, ripens, s.nextManifestExpiry(tp, epoch, oldest))
 			}
 			return err
@@ -266,7 +267,8 @@ func (s *Sweeper) sweepOnce(ctx context.Context) {
 	sweeps := alone && len(deleted) > 0 && ctx.Err() == nil && s.cfg.Responsible()
 	waiting := make(map[cluster.TopicID]bool, len(deleted))
 	for _, topic := range deleted {
-		if waiting[topic.Topic] = true; sweeps {
+		waiting[topic.Topic] = true
+		if sweeps {
 			s.runWithBackoff(topic.Name, cluster.TopicPartition{Topic: topic.Topic, Partition: -1}, func() error { return s.deleteTopic(ctx, topic) })
 		}
 	}

@@ -115,7 +115,8 @@ func (r *verification) recordUnknownObject(ctx context.Context, key string) {
 		}
 	}
 	r.update(func(p *Progress) {
-		if p.UnknownObjects++; len(p.Unknown) < findingsPerResponse {
+		p.UnknownObjects++
+		if len(p.Unknown) < findingsPerResponse {
 			p.Unknown = append(p.Unknown, r.finding(key, Unknown, ""))
 		}
 	})

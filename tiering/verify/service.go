@@ -159,7 +159,8 @@ func (s *Service) findOrStartVerification(req Request) (*verification, error) {
 	r.idle = time.AfterFunc(idleTimeout, func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if cancel(); s.runs[req.ID] == r {
+		cancel()
+		if s.runs[req.ID] == r {
 			delete(s.runs, req.ID)
 		}
 	})
@@ -176,7 +177,8 @@ func (s *Service) findOrStartVerification(req Request) (*verification, error) {
 		s.reading[req.Capped]--
 		s.mu.Unlock()
 		r.update(func(p *Progress) {
-			if p.Ended = true; err != nil {
+			p.Ended = true
+			if err != nil {
 				p.Error = err.Error()
 			}
 		})

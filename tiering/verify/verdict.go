@@ -38,7 +38,8 @@ func (r *verification) result(complete bool) (v remotelog.VerifyResult) {
 	for _, f := range r.progress.Bad[:min(len(r.progress.Bad), remotelog.MaxBadObjects)] {
 		v.Bad = append(v.Bad, f.toRemoteFinding())
 	}
-	if v.WholeStore = complete && r.WholeStore; complete && !r.WholeStore {
+	v.WholeStore = complete && r.WholeStore
+	if complete && !r.WholeStore {
 		for _, t := range r.Topics {
 			v.Topics = append(v.Topics, t.ID)
 		}

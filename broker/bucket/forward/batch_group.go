@@ -39,7 +39,8 @@ func (f *Forwarder) addToGroupLocked(p *PendingWrite, storeWritable bool) {
 	p.stream.lastGroup = l
 	for i := range p.items {
 		it := &p.items[i]
-		if l.items = append(l.items, it); it.readers != nil {
+		l.items = append(l.items, it)
+		if it.readers != nil {
 			l.bytes += len(it.Records)
 		}
 	}
@@ -148,7 +149,8 @@ func (f *Forwarder) markGroupReadyLocked(l *batchGroup) {
 		}
 		for rest := next.items; len(rest) > 0; {
 			p := rest[0].of
-			if f.sendToLeadersLocked(p); p.stream.lastGroup == next {
+			f.sendToLeadersLocked(p)
+			if p.stream.lastGroup == next {
 				p.stream.lastGroup = nil
 			}
 			rest = rest[len(p.items):]

@@ -109,7 +109,8 @@ func readResults(in *varint.Reader) []Result {
 }
 
 func appendNullableString(b []byte, s *string) []byte {
-	if b = varint.Bool(b, s != nil); s != nil {
+	b = varint.Bool(b, s != nil)
+	if s != nil {
 		b = varint.String(b, *s)
 	}
 	return b

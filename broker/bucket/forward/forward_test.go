@@ -303,7 +303,8 @@ func FuzzForwardedProduce(f *testing.F) {
 	f.Add(example().appendTo(nil, unsized)[1:])
 	f.Fuzz(func(t *testing.T, call []byte) {
 		in := varint.NewReader(call)
-		if p := readForwardedProduce(in); !in.Failed() {
+		p := readForwardedProduce(in)
+		if !in.Failed() {
 			again := p.appendTo(nil, unsized)
 			require.Equal(t, again, readForwardedProduce(varint.NewReader(again[1:])).appendTo(nil, unsized))
 		}

@@ -37,11 +37,13 @@ func (f *Forwarder) newInbox(ctx context.Context, receiver cluster.BrokerID) *le
 func (x *leaderInbox) serve(in *varint.Reader, reply func(ordered.BodyAppender)) {
 	switch in.Byte() {
 	case kindAppend:
-		if p := readForwardedProduce(in); !in.Failed() {
+		p := readForwardedProduce(in)
+		if !in.Failed() {
 			x.startProduce(p, func(results []Result) { reply(func(b []byte) []byte { return appendResults(b, results) }) })
 		}
 	case kindPrefetch:
-		if span := bundle.ReadSpan(in); !in.Failed() {
+		span := bundle.ReadSpan(in)
+		if !in.Failed() {
 			x.f.cfg.Bundles.Prefetch(span)
 		}
 	case kindRecords:

@@ -147,7 +147,8 @@ func (l leader) Append(ctx context.Context, _ cluster.BrokerID, write Write) fun
 			results[i].Code = l.w.onAppend(name)
 		}
 		l.w.mu.Lock()
-		if results[i].BaseOffset = int64(len(l.w.logs[b.TP.Partition])); results[i].Code == 0 {
+		results[i].BaseOffset = int64(len(l.w.logs[b.TP.Partition]))
+		if results[i].Code == 0 {
 			l.w.logs[b.TP.Partition] = append(l.w.logs[b.TP.Partition], fmt.Sprint(name, "@", l.id))
 		}
 		l.w.mu.Unlock()

@@ -92,7 +92,8 @@ func (p *routeChooser) recordRequest(now time.Time, s RequestSize) route {
 		p.leastAge = now.Sub(s.Timestamp)
 	}
 	p.recordResponses(now, 0)
-	if m.lasted = now.Sub(m.began); p.samplePeriodIsOver() {
+	m.lasted = now.Sub(m.began)
+	if p.samplePeriodIsOver() {
 		p.route, *m = p.nextRoute(now, now.Sub(s.Timestamp)), rateSample{began: now}
 		if p.route != routeStore {
 			m.window = p.stored.window
@@ -101,7 +102,8 @@ func (p *routeChooser) recordRequest(now time.Time, s RequestSize) route {
 	if p.inFlight++; p.inFlight > m.window {
 		m.window, m.blocked = p.inFlight, 0
 	}
-	if m.fullBatches++; m.lastBatch+s.LargestBatch <= m.largestBatch {
+	m.fullBatches++
+	if m.lastBatch+s.LargestBatch <= m.largestBatch {
 		m.fullBatches = 0
 	}
 	if s.Large {

@@ -91,8 +91,11 @@ func (l *Stream) Submit(w Write, size RequestSize) (*PendingWrite, error) {
 	}
 	if way == routeStore {
 		f.addToGroupLocked(p, writable)
-	} else if bytes := f.sendWithoutBundleLocked(p); way == routeDirect {
-		p.heldBackBytes = bytes
+	} else {
+		bytes := f.sendWithoutBundleLocked(p)
+		if way == routeDirect {
+			p.heldBackBytes = bytes
+		}
 	}
 	return p, nil
 }
@@ -103,7 +106,8 @@ func (l *Stream) CountUnforwarded(size RequestSize) {
 	l.f.mu.Lock()
 	defer l.f.mu.Unlock()
 	now := time.Now()
-	if l.pace.recordRequest(now, size); l.newest != nil {
+	l.pace.recordRequest(now, size)
+	if l.newest != nil {
 		l.newest.requests++
 	} else {
 		l.pace.recordResponses(now, 1)
@@ -184,7 +188,8 @@ func (it *pendingBatch) setResultLocked(r Result) {
 	p.stream.lost = p.stream.lost || p.write.Acks == 0 && r.failed()
 	if p.left--; p.left == 0 {
 		p.timer.Stop()
-		if p.stream.pace.recordResponses(time.Now(), p.requests); p.stream.newest == p {
+		p.stream.pace.recordResponses(time.Now(), p.requests)
+		if p.stream.newest == p {
 			p.stream.newest = nil
 		}
 		f.memory.Release(p.bytes)

@@ -106,7 +106,8 @@ type clientTable struct {
 }
 
 func (t *clientTable) add(id Identity, pending *atomic.Int64, newBytes int) {
-	if pending.Add(int64(newBytes)); !t.mu.TryLock() {
+	pending.Add(int64(newBytes))
+	if !t.mu.TryLock() {
 		return
 	}
 	defer t.mu.Unlock()

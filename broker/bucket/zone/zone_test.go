@@ -159,7 +159,8 @@ func TestReplicasInOneZoneShareThePartitions(t *testing.T) {
 	}
 	before, after, shares := named(all), named(all[:3]), map[cluster.BrokerID]int{}
 	for i, id := range before {
-		if shares[id]++; id != 3 {
+		shares[id]++
+		if id != 3 {
 			require.Equal(t, id, after[i], "only the partitions of the replica that left move")
 		}
 	}

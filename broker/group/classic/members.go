@@ -17,7 +17,8 @@ func (g *Group) Sync(now time.Time, req group.SyncRequest) group.Effects {
 		ev.reply(group.Reply{Token: req.Token, Err: err})
 		return ev.Effects
 	}
-	if g.markSynced(m); g.unsynced == 0 {
+	g.markSynced(m)
+	if g.unsynced == 0 {
 		g.syncDeadline = time.Time{}
 	}
 	if g.state == group.Stable {

@@ -295,7 +295,8 @@ func TestAStormLeavesAGroupSound(t *testing.T) {
 			}
 			s.calm()
 		})
-		if stable += s.stable; !ok {
+		stable += s.stable
+		if !ok {
 			return
 		}
 	}

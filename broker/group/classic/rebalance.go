@@ -106,7 +106,8 @@ func (g *Group) completeJoin(ev *eventEffects) {
 	}
 	g.generation++
 	g.clearPendingSyncs()
-	if g.protocol = g.selectProtocol(); len(g.members) == 0 {
+	g.protocol = g.selectProtocol()
+	if len(g.members) == 0 {
 		g.transition(ev.now, group.Empty)
 		g.updateSubscribedTopics()
 		g.persist(ev)

@@ -42,7 +42,8 @@ func (s *sessionHeap) Pop() any {
 
 // extend sets a session's deadline.
 func (s *sessionHeap) extend(e *session, until time.Time) {
-	if e.until = until; e.heapIndex < 0 {
+	e.until = until
+	if e.heapIndex < 0 {
 		heap.Push(s, e)
 	} else {
 		heap.Fix(s, e.heapIndex)

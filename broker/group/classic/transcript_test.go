@@ -334,7 +334,8 @@ func (s *script) apply(r group.Record) {
 	s.records = append(s.records, r)
 	key, err := group.AppendViewKey(nil, r.Key)
 	require.NoError(s.t, err)
-	if s.view[string(key)] = r; r.Value == nil {
+	s.view[string(key)] = r
+	if r.Value == nil {
 		delete(s.view, string(key))
 	}
 }

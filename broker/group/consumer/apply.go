@@ -114,7 +114,8 @@ func Load(now time.Time, c Config, id string, records []group.Record) (*Group, e
 
 // startRevocationTimer starts the rebalance timeout of a member that must revoke partitions.
 func (g *Group) startRevocationTimer(now time.Time, m *member) {
-	if m.Rebalance = (time.Time{}); m.classic == nil {
+	m.Rebalance = time.Time{}
+	if m.classic == nil {
 		g.StartRevocationTimer(now, m)
 	}
 }

@@ -156,7 +156,8 @@ func (s *scene) beat(c *client) {
 		Protocols: []group.Protocol{{Name: "cooperative-sticky", Metadata: said.AppendTo(nil)}},
 	})
 	s.view.add(s.t, fx.Records)
-	if c.joins = true; !s.settled(c, fx) {
+	c.joins = true
+	if !s.settled(c, fx) {
 		return
 	}
 	c.epoch = fx.Replies[0].Join.Generation
@@ -274,7 +275,8 @@ func (s *scene) step() {
 		delete(s.clients, c.id)
 	case 4:
 		c := s.anyone()
-		if s.subscribe(c); c.classic {
+		s.subscribe(c)
+		if c.classic {
 			c.joins, c.regex = true, ""
 		}
 	case 5:

@@ -170,7 +170,8 @@ func (r *Roster[M]) SetMemberInfo(groupMember M, instanceID string, rebalanceTim
 	if r.Instances[m.instance] == m.ID {
 		delete(r.Instances, m.instance)
 	}
-	if m.instance, m.rebalanceTimeout = instanceID, rebalanceTimeout; instanceID != "" {
+	m.instance, m.rebalanceTimeout = instanceID, rebalanceTimeout
+	if instanceID != "" {
 		r.Instances[instanceID] = m.ID
 	}
 }

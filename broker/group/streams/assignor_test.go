@@ -26,7 +26,8 @@ func reassign(t *testing.T, candidates []assignorMember, work []subtopologyTasks
 	var totals []int
 	for i, target := range targets {
 		for _, task := range target.Active {
-			if active[task]++; !slices.Contains(candidates[i].previous.Active, task) {
+			active[task]++
+			if !slices.Contains(candidates[i].previous.Active, task) {
 				moved++
 			}
 		}
@@ -40,7 +41,8 @@ func reassign(t *testing.T, candidates []assignorMember, work []subtopologyTasks
 	all := 0
 	for _, w := range work {
 		copies := 1
-		if all += int(w.tasks); w.stateful {
+		all += int(w.tasks)
+		if w.stateful {
 			copies = min(1+standbys, len(hosts))
 		}
 		for p := range w.tasks {

@@ -179,7 +179,8 @@ func (g *Group) Listing() group.Listing {
 // Describe returns the group's description for StreamsGroupDescribe.
 func (g *Group) Describe(topics roster.Topics) Description {
 	d := Description{State: g.State(), Epoch: g.Epoch, AssignmentEpoch: g.Target.Epoch, Topology: *g.topology}
-	if g.updateTopologyLayout(topics); g.layout.problem == nil {
+	g.updateTopologyLayout(topics)
+	if g.layout.problem == nil {
 		d.Topology.Subtopologies = slices.Clone(d.Topology.Subtopologies)
 		for i := range d.Topology.Subtopologies {
 			s := &d.Topology.Subtopologies[i]

@@ -51,7 +51,8 @@ func (w *world) resize(topic string, partitions int32) {
 
 func (w *world) write(records []group.Record) {
 	for _, r := range records {
-		if w.log[string(r.Key)] = r.Value; r.Value == nil {
+		w.log[string(r.Key)] = r.Value
+		if r.Value == nil {
 			delete(w.log, string(r.Key))
 		}
 	}
@@ -339,8 +340,11 @@ func TestNoTaskRunsTwiceAndEveryGroupSettles(t *testing.T) {
 				if resp, err := w.send(c.request()); err != nil {
 					*c = client{w: w, id: c.id, process: c.process}
 					c.beat()
-				} else if c.last = resp; resp.Assignment != nil {
-					c.told = *resp.Assignment
+				} else {
+					c.last = resp
+					if resp.Assignment != nil {
+						c.told = *resp.Assignment
+					}
 				}
 			default:
 				c.beat()

@@ -115,7 +115,8 @@ func (e *groupUpdate) heartbeat(req Request) (Response, error) {
 	if req.MemberEpoch == group.JoinEpoch || !had.Equal(m.Assigned) || owned != nil && !owned.Equal(m.Assigned.Assignment()) {
 		resp.Assignment = new(e.names.partitionsToTasks(m.Assigned.Assignment()))
 	}
-	if e.updateEndpoints(); e.endpointEpoch != req.EndpointEpoch {
+	e.updateEndpoints()
+	if e.endpointEpoch != req.EndpointEpoch {
 		resp.Endpoints = e.endpoints
 	}
 	resp.EndpointEpoch = e.endpointEpoch
@@ -127,7 +128,8 @@ func (e *groupUpdate) checkTasks(m *member, owned *Assignment) error {
 	if owned == nil || e.topology == nil {
 		return nil
 	}
-	if e.updateTopologyLayout(e.Topics); e.layout.problem != nil {
+	e.updateTopologyLayout(e.Topics)
+	if e.layout.problem != nil {
 		return nil
 	}
 	for _, t := range slices.Concat(owned.Active, owned.Standby) {

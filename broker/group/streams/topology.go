@@ -294,7 +294,8 @@ func (s Subtopology) enforceCopartitioning(c Copartition, partitionCountOf func(
 	}
 	for _, i := range c.Repartitions {
 		r := s.Repartitions[i]
-		if widest = max(widest, partitionCountOf(r.Name)); r.Partitions != 0 {
+		widest = max(widest, partitionCountOf(r.Name))
+		if r.Partitions != 0 {
 			fixed[r.Name] = r.Partitions
 		}
 	}

@@ -46,7 +46,8 @@ func (c *copier) compare(l *fetchLoop) (answer, error) {
 	if err != nil {
 		return a, err
 	}
-	if c.lostFrom = nil; c.fullComparisonIsDue() {
+	c.lostFrom = nil
+	if c.fullComparisonIsDue() {
 		c.setFullComparisonAt(0)
 	}
 	return a, nil

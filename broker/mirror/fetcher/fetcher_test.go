@@ -177,7 +177,8 @@ func TestMissedMarkers(t *testing.T) {
 			theirs.endTxn(recordbatch.ControlAbort)
 			theirs.writeInTxn("g")
 			theirs.endTxn(recordbatch.ControlCommit)
-			if compact(theirs); stops {
+			compact(theirs)
+			if stops {
 				w.requireStops("transaction at offset 3")
 			} else {
 				w.requireCaughtUp()

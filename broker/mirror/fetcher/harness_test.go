@@ -209,7 +209,8 @@ func (w *world) stopTopic(_ context.Context, _ cluster.TopicID, reason string) e
 
 func (w *world) request(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error) {
 	defer w.lock()()
-	if w.sleep(ctx, time.Millisecond); broker == w.frozen {
+	w.sleep(ctx, time.Millisecond)
+	if broker == w.frozen {
 		w.sleep(ctx, time.Hour)
 	}
 	if ctx.Err() != nil {
@@ -267,7 +268,8 @@ func (w *world) fetch(ctx context.Context, req *kmsg.FetchRequest) *kmsg.FetchRe
 	w.requests++
 	resp, entries := &kmsg.FetchResponse{Version: req.Version}, map[int32]*sessionEntry{}
 	if req.SessionEpoch > 0 {
-		if entries = w.session; req.SessionEpoch != w.sessionEpoch {
+		entries = w.session
+		if req.SessionEpoch != w.sessionEpoch {
 			resp.ErrorCode = kerr.InvalidFetchSessionEpoch.Code
 			return resp
 		}

@@ -93,7 +93,8 @@ func (c *copier) join(failedAt time.Time) error {
 	if errors.Is(err, kerr.OffsetOutOfRange) {
 		return c.sourceIsShorter(l)
 	}
-	if c.behindSince = (time.Time{}); err != nil {
+	c.behindSince = time.Time{}
+	if err != nil {
 		return err
 	}
 	if a.logStart > c.log.LogEndOffset() {
@@ -148,7 +149,8 @@ func (c *copier) restartLog(start cluster.Offset) error {
 	if err != nil {
 		return err
 	}
-	if c.last = nil; begun { // what the source deleted before the copy began was not missed
+	c.last = nil
+	if begun { // what the source deleted before the copy began was not missed
 		c.m.logger.Warn("the source of a mirror deleted records before they were copied", "topic", c.topic, "partition", c.id.Partition, "offsets", skipped)
 		c.mu.Lock()
 		defer c.mu.Unlock()

@@ -71,7 +71,10 @@ func (c *copier) sourceRecords(l *fetchLoop, from cluster.Offset) mirror.Records
 			}
 			if a.logStart > at {
 				at = a.logStart
-			} else if highWatermark = a.highWatermark; len(a.Records) > 0 {
+				continue
+			}
+			highWatermark = a.highWatermark
+			if len(a.Records) > 0 {
 				return a.Fetched, c.m.limiter.Take(int64(len(a.Records))).Wait(c.ctx)
 			}
 		}

@@ -149,7 +149,8 @@ func (c connector) probe(ctx context.Context, addresses []string) []probeResult 
 	for i, address := range addresses {
 		probes.Go(func() {
 			socket, meta, err := c.connect(ctx, address)
-			if results[i] = (probeResult{meta, err}); err == nil {
+			results[i] = probeResult{meta, err}
+			if err == nil {
 				_ = socket.Close()
 			}
 		})

@@ -171,7 +171,8 @@ func (e *eventKind) allowLine(now time.Time, r dedupKey) (suppressed int, ok boo
 		e.suppressed++
 		return 0, false
 	}
-	if e.lines++; r != (dedupKey{}) {
+	e.lines++
+	if r != (dedupKey{}) {
 		e.seen[r] = struct{}{}
 	}
 	suppressed, e.suppressed = e.suppressed, 0

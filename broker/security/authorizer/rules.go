@@ -134,7 +134,8 @@ func (r *Rules) patterns(q Question) iter.Seq[access.Filter] {
 // hasAnyACL reports whether any principal has an ACL on the question's resource.
 func (r *Rules) hasAnyACL(q Question) bool {
 	for f := range r.patterns(q) {
-		if f.AnyPrincipal = true; len(r.tables.Find(f)) > 0 {
+		f.AnyPrincipal = true
+		if len(r.tables.Find(f)) > 0 {
 			return true
 		}
 	}
@@ -144,14 +145,16 @@ func (r *Rules) hasAnyACL(q Question) bool {
 // AllowsSome reports whether the access is allowed for at least one resource name. As in Kafka, it tests the resource name of
 // each of the principal's ACLs, plus a name that appears in no ACL.
 func (r *Rules) AllowsSome(q Question) bool {
-	if q.Name = unmatchedName; r.Decide(q).Allowed {
+	q.Name = unmatchedName
+	if r.Decide(q).Allowed {
 		return true
 	}
 	for a := range r.tables.ACLs.All() {
 		if a.Resource != q.Resource || a.Permission != access.Allow || a.Principal != q.Principal && a.Principal != anyUser {
 			continue
 		}
-		if q.Name = a.Name; a.Pattern == access.Prefixed {
+		q.Name = a.Name
+		if a.Pattern == access.Prefixed {
 			q.Name += unmatchedName
 		}
 		if matchesOperationAndHost(a, q) && r.Decide(q).Allowed {
@@ -169,7 +172,8 @@ func (r *Rules) AllowsAll(q Question) bool {
 		return d.Allowed
 	}
 	for a := range r.tables.ACLs.All() {
-		if q.Name = a.Name; a.Pattern == access.Prefixed {
+		q.Name = a.Name
+		if a.Pattern == access.Prefixed {
 			q.Name += unmatchedName
 		}
 		if a.Resource == q.Resource && !r.Decide(q).Allowed {

@@ -82,7 +82,8 @@ func (s Config) dialAndRun(ctx context.Context, address string, talk func(net.Co
 		return nil, err
 	}
 	keep := context.AfterFunc(ctx, func() { _ = socket.Close() })
-	if err = talk(socket); !keep() {
+	err = talk(socket)
+	if !keep() {
 		err = ErrNoAnswer
 	}
 	if err != nil {

@@ -57,7 +57,8 @@ func (s *Service) CheckToken(ctx context.Context, caller audit.Caller, listeners
 		checked := time.Now()
 		login = Login{id.principal(), listeners[i], func() bool { return time.Since(checked) < tokenRecheckInterval && time.Now().Before(id.expires) }}
 	}
-	if s.finishAttempt(ctx, caller, login, config.OAuthBearer, err); err != nil {
+	s.finishAttempt(ctx, caller, login, config.OAuthBearer, err)
+	if err != nil {
 		return Login{}, err
 	}
 	return login, nil

@@ -24,7 +24,8 @@ type Login struct {
 // A failure is delayed, and is always ErrAuthenticationFailed.
 func (s *Service) CheckPassword(ctx context.Context, caller audit.Caller, listeners []string, user, password string) (Login, error) {
 	login, mechanism, err := s.findLogin(ctx, listeners, user, password)
-	if s.finishAttempt(ctx, caller, login, mechanism, err); err != nil {
+	s.finishAttempt(ctx, caller, login, mechanism, err)
+	if err != nil {
 		return Login{}, ErrAuthenticationFailed
 	}
 	return login, nil

@@ -48,7 +48,8 @@ func (s *Service) scramServer(m *mechanism) func(bool) exchangeStep {
 			c, id := s.findCredential(users, user, kind)
 			if node && own.user != "" {
 				like, _ := s.findCredential(users, own.user, kind)
-				if static := own.credential(like); user == own.user { // computed for every user, so that timing reveals nothing
+				static := own.credential(like)
+				if user == own.user { // computed for every user, so that timing reveals nothing
 					return static, identity{user: user}
 				}
 			}

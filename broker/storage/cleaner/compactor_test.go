@@ -631,7 +631,8 @@ func TestIndexMissesARewrite(t *testing.T) {
 	require.NoError(t, err)
 	var records, dead int64
 	for _, info := range b.log.Segments() {
-		if s, ok := index.Segment(info.Base); info.Sealed {
+		s, ok := index.Segment(info.Base)
+		if info.Sealed {
 			require.True(t, ok)
 			require.Equal(t, []int64{int64(info.Next), info.Bytes}, []int64{int64(s.Next), s.Bytes})
 			records, dead = records+s.Records, dead+s.DeadRecords

@@ -48,8 +48,9 @@ func TestDeletedKeyStaysDeletedAfterAnAbortedRewrite(t *testing.T) {
 
 			b.now = b.now.Add(l.DeleteRetention)
 			b.onCommit = func() error { return c.cause }
-			if _, err := b.c.Compact(context.Background(), b, l); c.restart {
-				require.ErrorIs(t, err, c.cause)
+			_, compactErr := b.c.Compact(context.Background(), b, l)
+			if c.restart {
+				require.ErrorIs(t, compactErr, c.cause)
 				b.close(false)
 				require.NoError(t, b.open())
 			}

@@ -194,7 +194,8 @@ func TestPowerLossAtNamedSteps(t *testing.T) {
 			w.close(true)
 			w.cfg.CleanStop = false
 		}
-		if times[stopped]++; stopped == "" && steps <= at {
+		times[stopped]++
+		if stopped == "" && steps <= at {
 			break
 		}
 	}

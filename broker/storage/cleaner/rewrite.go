@@ -71,7 +71,8 @@ func (p *pass) rewrite(run SegmentRun, cleanableEnd cluster.Offset, txns *txnTra
 	if err == nil {
 		err = r.copyLiveRecords()
 	}
-	if txns.at = run.Next; err != nil {
+	txns.at = run.Next
+	if err != nil {
 		txns.rewind() // the tracker missed some batches of these segments
 	}
 	if err == nil && (r.changed || len(before) > 1) {

@@ -406,7 +406,8 @@ func (p *Partition) Sweep(below cluster.Offset) (removed int64, err error) {
 			continue
 		}
 		b.Delete(e.Key)
-		if pending++; b.Bytes() >= sweepBatchBytes {
+		pending++
+		if b.Bytes() >= sweepBatchBytes {
 			if err := commit(); err != nil {
 				return removed, err
 			}

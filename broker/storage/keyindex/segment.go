@@ -51,7 +51,8 @@ func (s Segment) encode() []byte {
 	} {
 		b = binary.AppendVarint(b, n)
 	}
-	if o := s.Object; s.isObject() {
+	o := s.Object
+	if s.isObject() {
 		b = append(b, o.ID[:]...)
 		for _, n := range []int64{int64(o.First), int64(o.SupersededFrom), o.TombstoneBytes, o.Unreadable, o.NeededMarkers} {
 			b = binary.AppendVarint(b, n)

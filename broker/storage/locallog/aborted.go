@@ -46,7 +46,8 @@ func (l *Log) abortedTxnsInRange(s *segmentList, from, to cluster.Offset, verify
 		if err != nil {
 			return nil, err
 		}
-		if txns = more; complete || i+1 < len(s.list) && seg.Next() >= to && l.stableOffsetAtSegmentEnd(seg) >= to {
+		txns = more
+		if complete || i+1 < len(s.list) && seg.Next() >= to && l.stableOffsetAtSegmentEnd(seg) >= to {
 			break
 		}
 	}
@@ -89,7 +90,8 @@ func (l *Log) rebuildTxnIndex(segs []*segment.Segment, i int) error {
 		return errors.Join(damage, err)
 	}
 	if damage == nil && !slices.Equal(made, stored) {
-		if damage = fmt.Errorf("transaction index: %w", errTxnIndexMismatch); l.Compacted() {
+		damage = fmt.Errorf("transaction index: %w", errTxnIndexMismatch)
+		if l.Compacted() {
 			damage = segment.ErrTxnIndexOutdated
 		}
 	}
@@ -101,7 +103,8 @@ func (l *Log) rebuildTxnIndex(segs []*segment.Segment, i int) error {
 // producer state at its base offset. The caller holds txnRebuildMu.
 func (l *Log) abortedTxnsFromBatches(segs []*segment.Segment, i int) (txns []producerstate.AbortedTxn, err error) {
 	seg, m := segs[i], l.lastTxnRebuild.producers
-	if l.lastTxnRebuild.producers = nil; m == nil || i == 0 || l.lastTxnRebuild.after != segs[i-1] {
+	l.lastTxnRebuild.producers = nil
+	if m == nil || i == 0 || l.lastTxnRebuild.after != segs[i-1] {
 		if m, err = l.producersAt(seg.Base(), segs[:i]); err != nil {
 			return nil, err
 		}

@@ -147,7 +147,8 @@ func (l *Log) updateCompactionCheckpoint(change func(c *compactionCheckpoint)) e
 	was := l.mu.compaction
 	l.mu.Unlock()
 	now := was
-	if change(&now); now == was {
+	change(&now)
+	if now == was {
 		return nil
 	}
 	if err := disk.WriteFileAtomic(l.config.FS, l.compactionCheckpointPath(), now.encode(l.config.Identity)); err != nil {

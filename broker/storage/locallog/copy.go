@@ -84,7 +84,8 @@ func (l *Log) readOneSegment(segs *segmentList, at cluster.Offset, maxBytes int)
 		startsSegment = startsSegment || seg.Base() == at
 		lim := segment.ReadLimits{Bound: min(seg.Next(), l.EndOffset()), MaxBytes: int64(maxBytes), MinOne: true}
 		err = l.withCurrentSegments(func(s *segmentList) error {
-			if slice.Release(); at < s.first().Base() {
+			slice.Release()
+			if at < s.first().Base() {
 				return ErrNotLocal
 			}
 			slice.NextOffset = at

@@ -85,7 +85,8 @@ func (l *Log) maxTimestamp(segs []*segment.Segment, bound cluster.Offset) (Times
 		if err != nil {
 			return TimestampMatch{}, false, err
 		}
-		if greatest[i] = ts; !any {
+		greatest[i] = ts
+		if !any {
 			greatest[i] = recordbatch.NoTimestamp
 		}
 	}
@@ -113,7 +114,8 @@ func (l *Log) maxTimestamp(segs []*segment.Segment, bound cluster.Offset) (Times
 		if err != nil {
 			return TimestampMatch{}, false, err
 		}
-		if greatest[i] = ts; !any {
+		greatest[i] = ts
+		if !any {
 			greatest[i] = recordbatch.NoTimestamp
 		}
 	}

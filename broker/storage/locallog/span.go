@@ -66,7 +66,8 @@ func (v *Span) ReadAt(p []byte, off int64) (n int, _ error) {
 	for _, r := range v.Regions {
 		if want := int(min(int64(len(p)-n), r.Bytes-off)); want > 0 {
 			got, err := r.ReadAt(p[n:n+want], off)
-			if n += got; got < want {
+			n += got
+			if got < want {
 				return n, err
 			}
 		}

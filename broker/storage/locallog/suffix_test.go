@@ -67,7 +67,8 @@ func TestSuffixSurvivesAPowerLossAtEveryCall(t *testing.T) {
 			cfg.FS, cfg.RecoveryPoint = crash.Clone(rand.New(rand.NewPCG(seed, uint64(i)))), cluster.Offset(seed%2)*l.EndOffset()
 			again := openLog(t, cfg)
 			start, want := again.LocalStartOffset(), kept
-			if starts[start]++; start == 0 && failed {
+			starts[start]++
+			if start == 0 && failed {
 				want = all
 			}
 			requireBatches(t, want, readAll(t, again, start, 900))

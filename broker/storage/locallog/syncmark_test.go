@@ -58,7 +58,8 @@ func restartAfterFailedSync(t *testing.T, flushMessages int64, restarts, n int) 
 		}
 		return nil
 	})
-	if err := l.Close(true); !failed {
+	err = l.Close(true)
+	if !failed {
 		require.NoError(t, err)
 		return false
 	}

@@ -108,7 +108,8 @@ func (w *Writers) queueIdleLogs() {
 	w.refused = false
 	for e := w.busy.Front(); e != nil; {
 		l := e.Value.(*Log)
-		if e = e.Next(); !l.written.Swap(false) {
+		e = e.Next()
+		if !l.written.Swap(false) {
 			w.queueLocked(&w.idle, l)
 		}
 	}

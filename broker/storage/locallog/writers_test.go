@@ -56,7 +56,8 @@ func (f *countedLog) SyncData() error {
 }
 
 func (f *countedLog) Close() error {
-	if f.fs.open.Add(-1); f.dirty.Load() {
+	f.fs.open.Add(-1)
+	if f.dirty.Load() {
 		f.fs.closedDirty.Add(1)
 	}
 	return f.File.Close()

@@ -46,7 +46,8 @@ func (l Loader) Load(d *Dir, dirFS disk.FS) error {
 	if err != nil {
 		return err
 	}
-	if d.StartsCertain = certain; certain {
+	d.StartsCertain = certain
+	if certain {
 		return nil
 	}
 	return l.checkLogStarts(d, copied, startsLost)

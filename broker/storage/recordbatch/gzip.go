@@ -66,7 +66,8 @@ func (w *workspace) inflate(dst, src []byte) (size int, rest []byte, err error) 
 		var n int
 		n, err = w.inflater.Read(dst[size:])
 		// A read of 0 bytes without an error means that dst is full and more output is pending.
-		if size += n; n == 0 && err == nil {
+		size += n
+		if n == 0 && err == nil {
 			return 0, nil, io.ErrShortBuffer
 		}
 	}

@@ -198,7 +198,8 @@ func (v *view) checkTimeIndexEntry(e TimeEntry) error {
 	defer w.close()
 	greatest := noTimestamp
 	for w.next() {
-		if greatest = max(greatest, w.h.MaxTimestamp); w.h.Next > e.Offset {
+		greatest = max(greatest, w.h.MaxTimestamp)
+		if w.h.Next > e.Offset {
 			break
 		}
 	}

@@ -193,7 +193,8 @@ func (v *view) verifyOffsetEntry(e OffsetEntry, indexed bool, w *headerWalk) err
 	if !indexed {
 		return nil
 	}
-	if ok := w.next(); w.err != nil {
+	ok := w.next()
+	if w.err != nil {
 		return w.err
 	} else if !ok || w.h.Next-1 != e.Offset {
 		return &CorruptError{v.s.indexName, 0, errOffsetIndexMismatch}

@@ -61,7 +61,8 @@ func (s *Segment) checkIndexes(st *state, intervalBytes int) (OffsetEntry, error
 	if err != nil {
 		return last, err
 	}
-	if st.indexCount = x.count; x.count > 0 {
+	st.indexCount = x.count
+	if x.count > 0 {
 		last = decodeOffsetEntry(x.last[:], s.base)
 		if last.Offset < s.base || last.Position < 0 || last.Position >= st.bytes || last.Position == 0 && x.count > 1 {
 			return last, needsRecovery(s.indexName, "last entry (%d, %d) with %d bytes of log: %v", last.Offset, last.Position, st.bytes, ErrIndexPastLogEnd)
@@ -71,7 +72,8 @@ func (s *Segment) checkIndexes(st *state, intervalBytes int) (OffsetEntry, error
 	if err != nil {
 		return last, err
 	}
-	if st.timeCount = t.count; t.count > 0 {
+	st.timeCount = t.count
+	if t.count > 0 {
 		e := decodeTimeEntry(t.last[:], s.base)
 		if e.Offset < s.base || e.Timestamp < 0 || st.bytes == 0 || t.count > 1 && allZero(t.last[:]) {
 			return last, needsRecovery(s.timeName, "last entry (%d, %d)", e.Timestamp, e.Offset)

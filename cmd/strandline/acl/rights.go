@@ -103,7 +103,8 @@ func (r *grantFlags) acls() ([]access.ACL, error) {
 		case a.Resource == access.Topic && len(a.Name) > 1 && a.Name[len(a.Name)-1] == '*':
 			return nil, usage.Errorf("%q matches no topic; leave the * out and add --prefixed", a.Name)
 		}
-		if a.Permission = access.Allow; r.deny {
+		a.Permission = access.Allow
+		if r.deny {
 			a.Permission = access.Deny
 		}
 		for _, p := range r.principals {
@@ -160,7 +161,8 @@ func (r *grantFlags) patterns() (acls []access.ACL, _ error) {
 				"AlterConfigs, ClusterAction or IdempotentWrite", name)
 		}
 		for _, a := range r.resources() {
-			if a.Operation, a.Pattern = o, r.pattern(); a.Resource == access.Cluster {
+			a.Operation, a.Pattern = o, r.pattern()
+			if a.Resource == access.Cluster {
 				a.Pattern = access.Literal
 			}
 			acls = append(acls, a)

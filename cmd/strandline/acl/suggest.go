@@ -62,7 +62,8 @@ func suggestions(c *client.Flags, rights []authorizer.MissingRight) []suggestion
 	counts, denies := map[access.ACL]int64{}, map[access.ACL]string{}
 	for _, r := range rights {
 		a := allowACLFor(r.Question)
-		if counts[a] += r.Count; r.Deny != nil {
+		counts[a] += r.Count
+		if r.Deny != nil {
 			denies[a] = r.Deny.String()
 		}
 	}

@@ -39,7 +39,8 @@ func newDrain(c *client.Flags) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if m.query.Set("broker", fmt.Sprint(node.ID)); m.cancel {
+			m.query.Set("broker", fmt.Sprint(node.ID))
+			if m.cancel {
 				return m.cancelDrain(cmd.Context(), node.Node)
 			}
 			return m.drain(cmd.Context(), node.Node)
@@ -93,7 +94,8 @@ func (m *moveCommand) drain(ctx context.Context, node report.Node) error {
 		m.replaceBootstrapServer(node, status)
 		text += " Once the node has stopped, run:\n  " + m.Command(fmt.Sprint("cluster forget ", node.ID))
 	}
-	if result.Complete = true; node.Voter {
+	result.Complete = true
+	if node.Voter {
 		result.Voters = quorumVotersConfigValue(status)
 		text += "\nThe voters have changed. Put this into the nodes' files, so that new nodes find them. It needs no restart:\n  controller.quorum.voters=" + result.Voters
 	}

@@ -32,7 +32,8 @@ func (m *moveCommand) planAfterBrokersJoin(ctx context.Context) (plan report.Reb
 		_ = m.GetStatus(ctx, report.ClusterPath, &status) // on an error, assume that no broker is starting
 		limit := brokerJoinTimeout
 		if late = joiningBrokers(&plan, &status); len(late) == 0 {
-			if limit = emptyPlanDelay; len(plan.Moves) > 0 {
+			limit = emptyPlanDelay
+			if len(plan.Moves) > 0 {
 				return plan, nil, nil
 			}
 		} else if !noted {

@@ -65,7 +65,8 @@ func findMember(ctx context.Context, c *client.Flags, nodeID string, missing *ke
 	if i < 0 {
 		return m, &client.KafkaError{Kafka: missing, Sentence: fmt.Sprintf("the cluster has no node %d; a node joins when it is started, and `strandline cluster status` lists those that have", id)}
 	}
-	if m.Node = m.status.Nodes[i]; m.Directory != "" {
+	m.Node = m.status.Nodes[i]
+	if m.Directory != "" {
 		m.directory, err = cluster.ParseUUID(m.Directory)
 	}
 	return m, err

@@ -52,7 +52,8 @@ func (m *moveCommand) addFlags(cmd *cobra.Command, cancelHelp string) {
 }
 
 func (m *moveCommand) readFlags(cmd *cobra.Command) error {
-	if m.query, m.stall = (url.Values{}), stallTimeout; cmd.Flags().Changed("timeout") {
+	m.query, m.stall = (url.Values{}), stallTimeout
+	if cmd.Flags().Changed("timeout") {
 		m.stall = m.Timeout
 	}
 	if !cmd.Flags().Changed("rate") {

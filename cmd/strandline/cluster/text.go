@@ -154,7 +154,8 @@ func printSurvivingReplicas(w io.Writer, offline []report.Partition) {
 			note = strings.TrimPrefix(note+lostSegmentNote(c.HoleAt), "; ")
 			fmt.Fprintf(w, "%s\t%d\t%s\t%s\t%s\n", name, c.Broker, output.IntUnlessNegative(int64(c.LastEpoch)), output.IntUnlessNegative(int64(c.EndOffset)), note)
 		}
-		if ids := output.IDList(p.Replicas); len(p.Copies) == 0 {
+		ids := output.IDList(p.Replicas)
+		if len(p.Copies) == 0 {
 			fmt.Fprintf(w, "%s\t%s\t-\t-\t%s\n", name, ids, once(ids, "not registered; start a node under this id"))
 		}
 		if p.RemoteEndOffset > 0 {

@@ -46,7 +46,8 @@ func TestCheckReadsTheFieldForAFullDisk(t *testing.T) {
 	} {
 		var status report.Cluster
 		require.NoError(t, json.Unmarshal([]byte(`{"quorum":true,"nodes":[{"id":2,"state":"active",`+fields+`}]}`), &status))
-		if err := healthError(&status); want == "" {
+		err := healthError(&status)
+		if want == "" {
 			require.NoError(t, err, fields)
 		} else {
 			require.EqualError(t, err, want)

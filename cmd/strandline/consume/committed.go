@@ -50,7 +50,8 @@ func findReadCommittedEndOffset(ctx context.Context, conn *client.Connection, t 
 		end := from
 		for at := from; at < s.end; {
 			fetched, next := fetchOnce(ctx, conn, t, partition, at, client.ReadCommitted)
-			if at = next; fetched.Err != nil {
+			at = next
+			if fetched.Err != nil {
 				return 0, fetched.Err
 			}
 			for _, r := range fetched.Records {
@@ -59,7 +60,8 @@ func findReadCommittedEndOffset(ctx context.Context, conn *client.Connection, t 
 				}
 			}
 		}
-		if s.end = end; end > from {
+		s.end = end
+		if end > from {
 			break
 		}
 	}

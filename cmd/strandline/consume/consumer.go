@@ -58,7 +58,8 @@ func (c *consumer) probeWhileIdle(f *consumeFlags) {
 			continue
 		}
 		_, err := f.endOffsets(c.Life, adm, c.topic)
-		if c.probeErr.Store(&err); err == nil {
+		c.probeErr.Store(&err)
+		if err == nil {
 			c.watchdog.Progressed.Store(true)
 		}
 	}

@@ -30,7 +30,8 @@ func (w *shareWorker) execute(r ops.DisplayRecord) recordOutcome {
 	cmd := exec.Command("/bin/sh", "-c", w.exec) //nolint:noctx // a signal lets the command finish
 	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.Env = bytes.NewReader(w.execInput(r)), os.Stdout, os.Stderr, recordEnv(r.Record)
 	cmd.WaitDelay = writeGrace // do not wait forever for a background child that keeps stdin open
-	if err := cmd.Run(); cmd.ProcessState == nil {
+	err := cmd.Run()
+	if cmd.ProcessState == nil {
 		return recordOutcome{err: fmt.Errorf("--exec: %w", err)}
 	}
 	switch code := cmd.ProcessState.ExitCode(); {

@@ -353,7 +353,8 @@ func (g *groupReader) commit(ctx context.Context) (bool, error) {
 func (g *groupReader) commitOnce(ctx context.Context) (failed error) {
 	offsets := map[string]map[int32]kgo.EpochOffset{g.topic: maps.Clone(g.next)}
 	g.cl.CommitOffsetsSync(ctx, offsets, func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, err error) {
-		if failed = err; err != nil {
+		failed = err
+		if err != nil {
 			return
 		}
 		for _, t := range resp.Topics {
@@ -373,7 +374,8 @@ func isTransient(err error) bool {
 // atEnd reports whether the group has read each partition up to the end that it
 // had at the start.
 func (g *groupReader) atEnd(ctx context.Context, fetches kgo.Fetches) (bool, error) {
-	if removeFinishedPartitions(fetches, g.open); len(g.open) == 0 {
+	removeFinishedPartitions(fetches, g.open)
+	if len(g.open) == 0 {
 		return true, nil
 	}
 	if len(fetches.Records()) > 0 {

@@ -252,11 +252,13 @@ func (w *shareWorker) processAndAcknowledge(ctx context.Context, records []*kgo.
 		case <-renewal.C:
 			w.renewLocks(ctx, records)
 		case <-signalled:
-			if signalled = nil; w.exec == "" { // a signal does not interrupt a running --exec command
+			signalled = nil
+			if w.exec == "" { // a signal does not interrupt a running --exec command
 				abandon = time.After(writeGrace)
 			}
 		case <-abandon:
-			if abandon = time.After(0); len(outcomes) == 0 {
+			abandon = time.After(0)
+			if len(outcomes) == 0 {
 				return nil
 			}
 		}
@@ -277,7 +279,8 @@ func (w *shareWorker) handleRecords(ctx context.Context, records []*kgo.Record, 
 		} else if err := cmp.Or(w.printRecord(w.out, shown), w.out.Flush()); err != nil {
 			v.err = fmt.Errorf("writing standard output: %w", err)
 		}
-		if outcomes <- v; v.err != nil {
+		outcomes <- v
+		if v.err != nil {
 			return
 		}
 	}

@@ -99,7 +99,8 @@ func (f *groupListFlags) print(rows []listedGroup) error {
 		lag := g.TotalLag.String()
 		if g.LagError != "" {
 			unknown = append(unknown, g)
-			if lag += "+"; !g.TotalLag.OK {
+			lag += "+"
+			if !g.TotalLag.OK {
 				lag = "unknown"
 			}
 		} else if g.leftOut != "" && g.TotalLag.OK {
@@ -133,7 +134,8 @@ func listGroupsWithDetails(ctx context.Context, c *client.Flags, types, states [
 	err = c.WithGroupCoordinator(ctx, "", func(ctx context.Context, conn *client.Connection) error {
 		listed, leaderless, err := ops.ListGroups(ctx, conn, types, states)
 		// Add details to a full list, or to the first partial list. Skipping later partial lists keeps retries fast.
-		if gap = leaderless; err == nil || len(groups) == 0 {
+		gap = leaderless
+		if err == nil || len(groups) == 0 {
 			groups = addDetails(ctx, conn, listed)
 		}
 		return err

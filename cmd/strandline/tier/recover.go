@@ -124,7 +124,8 @@ func pollRecoveryUntilDone(ctx context.Context, c *client.Flags, r recovery.Requ
 		} else if time.Since(moved) > c.Timeout {
 			return now, fmt.Errorf("no progress for %s while %s; the broker goes on, and the same command follows it again", c.Timeout, now.Step)
 		}
-		if last = now; !said[now.Step] && progress.TerminalColumns(os.Stderr) > 0 {
+		last = now
+		if !said[now.Step] && progress.TerminalColumns(os.Stderr) > 0 {
 			said[now.Step] = true
 			fmt.Fprintln(bar, now.Step)
 		}

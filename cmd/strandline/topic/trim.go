@@ -73,7 +73,8 @@ func printTrim(c *client.Flags, p ops.TrimPlan, executed bool) error {
 	if c.JSON() {
 		return output.PrintJSON(p.Cuts)
 	}
-	if offsets := output.Pluralize(p.Offsets(), "offset"); executed {
+	offsets := output.Pluralize(p.Offsets(), "offset")
+	if executed {
 		fmt.Fprintf(output.Stdout, "deleted %s of topic %s:\n\n", offsets, p.Topic)
 	} else {
 		fmt.Fprintf(output.Stdout, "this would delete %s of topic %s; nothing is changed until --execute is given:\n\n", offsets, p.Topic)

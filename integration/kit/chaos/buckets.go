@@ -168,7 +168,8 @@ func (w *worker) sendSplit(batches []batch) (acked int, err error) {
 		later <- n
 	})
 	acked, err = w.produce(-1, history.Acked, batches[:split]...)
-	if more := <-later; acked == split {
+	more := <-later
+	if acked == split {
 		acked += more
 	}
 	return acked, err

@@ -166,7 +166,8 @@ func (e episode) checkDrained(node int32) {
 
 // checkBalance rebalances without faults. A second plan must then be empty.
 func (e episode) checkBalance() {
-	if e.order(request.Rebalance{}); !e.awaitMoves() {
+	e.order(request.Rebalance{})
+	if !e.awaitMoves() {
 		return
 	}
 	e.await("planning a second time", func() error {

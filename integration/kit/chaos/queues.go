@@ -174,7 +174,8 @@ func (s *sharer) heartbeat(w *worker) error {
 		s.memberEpoch = 0
 		return fmt.Errorf("a share group's heartbeat: %w", err)
 	}
-	if s.memberEpoch = resp.MemberEpoch; resp.Assignment != nil && len(resp.Assignment.TopicPartitions) > 0 {
+	s.memberEpoch = resp.MemberEpoch
+	if resp.Assignment != nil && len(resp.Assignment.TopicPartitions) > 0 {
 		s.topic = resp.Assignment.TopicPartitions[0].TopicID
 	}
 	return nil
@@ -182,8 +183,9 @@ func (s *sharer) heartbeat(w *worker) error {
 
 // fetch goes on without the coordinator once the consumer has its partition, as clients do.
 func (s *sharer) fetch(w *worker) error {
-	if err := s.heartbeat(w); s.topic == [16]byte{} {
-		return err
+	heartbeatErr := s.heartbeat(w)
+	if s.topic == [16]byte{} {
+		return heartbeatErr
 	}
 	if s.node != w.at.Leader {
 		if len(s.held) > 0 {
@@ -208,7 +210,8 @@ func (s *sharer) fetch(w *worker) error {
 	}
 	answer := resp.Topics[0].Partitions[0]
 	err = s.conclude(w, held, kerr.ErrorForCode(answer.AcknowledgeErrorCode))
-	if s.take(w, answer, asked); s.epoch == 0 {
+	s.take(w, answer, asked)
+	if s.epoch == 0 {
 		s.held = nil
 	}
 	if err = cmp.Or(err, kerr.ErrorForCode(answer.ErrorCode)); err != nil {
@@ -385,7 +388,8 @@ func (e episode) separate(topic string) {
 	e.inject(Fault{Kind: pick(e.rng, Cut, CutOneWay, Slow), Node: pair[0], Peer: pair[1], Amount: upTo(e.rng, time.Second)})
 	e.pause()
 	replaced := pick(e.rng, e, e, other)
-	if cast := replaced.cast(); e.rng.IntN(2) == 0 {
+	cast := replaced.cast()
+	if e.rng.IntN(2) == 0 {
 		e.move(cast[2], replaced.p, []int32{cast[2], cast[0], cast[1]}[:e.replicas()])
 	} else {
 		e.hit(e.crash(), cast[0])

@@ -256,7 +256,8 @@ func (r *run) checkQuorum() error {
 	}
 	want := r.nodes[:min(len(r.nodes), int(r.plan.Voters))]
 	// A drain passes a vote to any node.
-	if slices.Sort(voters); len(voters) != len(want) || !r.plan.Resizes && !r.plan.Moves && !slices.Equal(voters, want) {
+	slices.Sort(voters)
+	if len(voters) != len(want) || !r.plan.Resizes && !r.plan.Moves && !slices.Equal(voters, want) {
 		return fmt.Errorf("the voters that still have their disk are %v", voters)
 	}
 	return nil

@@ -207,7 +207,8 @@ func (w *worker) checkErased() error {
 		if older, twice := latest[r.Key]; twice && r.Marker == "" {
 			return fmt.Errorf("%w: %v, which precedes %v", errNotErased, older, r)
 		}
-		if latest[r.Key] = r; r.Tombstone {
+		latest[r.Key] = r
+		if r.Tombstone {
 			return fmt.Errorf("%w: the tombstone %v", errNotErased, r)
 		}
 	}

@@ -203,7 +203,8 @@ func (t *transactor) fill(txn int32) error {
 
 func (t *transactor) end(txn int32, commit bool) error {
 	outcome := history.TxnAborted
-	if t.turnTo(transactionsTopic); commit {
+	t.turnTo(transactionsTopic)
+	if commit {
 		outcome = history.TxnCommitted
 		t.record(history.Event{Kind: history.TxnCommitSent, Txn: txn})
 	}
@@ -224,7 +225,8 @@ func (t *transactor) end(txn int32, commit bool) error {
 	if commit {
 		t.p.acks.Add(1)
 	}
-	if t.ready = true; t.session.second {
+	t.ready = true
+	if t.session.second {
 		t.advance(next)
 	}
 	return nil

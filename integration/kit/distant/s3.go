@@ -40,7 +40,8 @@ func (s *Store) List(prefix string) []Entry {
 	defer s.mu.Unlock()
 	var entries []Entry
 	for _, key := range slices.Sorted(maps.Keys(s.objects)) {
-		if o := s.objects[key]; strings.HasPrefix(key, prefix) {
+		o := s.objects[key]
+		if strings.HasPrefix(key, prefix) {
 			entries = append(entries, Entry{key, o.size, o.modified})
 		}
 	}

@@ -42,7 +42,8 @@ func (c *checker) checkBatches(final Event) {
 func (c *checker) forwarded() (count int) {
 	leaders := map[int32]int32{}
 	for _, e := range c.of(Leader, Acked, AckedByLeader) {
-		if leader, known := leaders[e.Epoch]; e.Kind == Leader {
+		leader, known := leaders[e.Epoch]
+		if e.Kind == Leader {
 			leaders[e.Epoch] = e.Node
 		} else if known && e.Zone != "" && e.Node != leader {
 			count++

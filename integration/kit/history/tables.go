@@ -111,7 +111,8 @@ func (c *checker) writes() map[string][]*write {
 			unaware[e.Node] = e.Kind == Unaware
 		}
 		for _, r := range e.Records {
-			if w := byID[r.ID]; e.Kind == Sent {
+			w := byID[r.ID]
+			if e.Kind == Sent {
 				byID[r.ID] = &write{Content: r.Content, sent: e.At, offset: -1}
 				byKey[r.Key] = append(byKey[r.Key], byID[r.ID])
 			} else if w != nil && !unaware[e.Node] && e.Asked.After(w.served) {

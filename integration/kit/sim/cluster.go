@@ -81,7 +81,8 @@ func newCluster(plan chaos.Plan, recorder *history.Recorder, log io.Writer, stor
 	c := &Cluster{plan: plan, history: recorder, log: log, rng: rand.New(rand.NewPCG(plan.Seed, 1)), net: memnet.New(), store: store}
 	c.net.SetLatency(100 * time.Microsecond << c.rng.IntN(7))
 	c.logDirs = []string{logsRoot + "a", logsRoot + "b"}[:1+c.rng.IntN(2)]
-	if c.limits = quorum.DefaultRaftLogLimits; c.rng.IntN(2) == 0 { // a node that was away needs a snapshot
+	c.limits = quorum.DefaultRaftLogLimits
+	if c.rng.IntN(2) == 0 { // a node that was away needs a snapshot
 		c.limits.SnapshotEntries, c.limits.TrailingEntries = 48, 8
 	}
 	for id := range plan.Nodes {

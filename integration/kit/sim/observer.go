@@ -99,7 +99,8 @@ func (c *Cluster) observeTopic(m *machine, node *serve.Node, topic *image.Topic,
 	segments = slices.DeleteFunc(segments, func(s catalog.Segment) bool { return s.State == catalog.Started || seen.segments[s.ID] })
 	var importEnd cluster.Offset
 	for _, s := range segments {
-		if seen.segments[s.ID] = true; s.Object.Imported && !s.Object.Rewritten {
+		seen.segments[s.ID] = true
+		if s.Object.Imported && !s.Object.Rewritten {
 			importEnd = max(importEnd, s.End)
 		}
 	}

@@ -61,7 +61,8 @@ func (k *kit) start(id cluster.BrokerID) *Streams {
 		Mesh: mesh, Kind: testKind, BytesMax: testBytesMax, CallsMax: testCallsMax, Logger: slog.New(slog.DiscardHandler),
 		Accept: func(ctx context.Context, from cluster.BrokerID) CallHandler {
 			return func(in *varint.Reader, reply func(BodyAppender)) {
-				if text := in.String(); !in.Failed() {
+				text := in.String()
+				if !in.Failed() {
 					k.served <- servedCall{ctx, from, text, reply}
 				}
 			}

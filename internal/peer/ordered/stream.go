@@ -91,7 +91,8 @@ func (s *stream) read(c net.Conn, handle func(id uint64, in *varint.Reader)) {
 			return
 		}
 		in := varint.NewReader(frame)
-		if handle(binary.BigEndian.Uint64(head[4:]), in); in.Failed() {
+		handle(binary.BigEndian.Uint64(head[4:]), in)
+		if in.Failed() {
 			return
 		}
 	}

@@ -120,7 +120,8 @@ func (v *listView) addToTotals(s *groupSummary) {
 	default:
 		v.Empty++
 	}
-	if v.Lag += s.TotalLag; s.LagProblem() != "" {
+	v.Lag += s.TotalLag
+	if s.LagProblem() != "" {
 		v.Unknown = append(v.Unknown, s)
 	}
 	if s.abandoned {

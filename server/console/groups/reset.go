@@ -55,7 +55,8 @@ func parseResetForm(form url.Values) (reset group.ResetOptions, flags []string, 
 	case "earliest", "latest":
 		reset.To = to
 	case "offset":
-		if reset.To = value; value == "" {
+		reset.To = value
+		if value == "" {
 			err = usage.Errorf("give the offset")
 		}
 	case "time":
@@ -63,7 +64,8 @@ func parseResetForm(form url.Values) (reset group.ResetOptions, flags []string, 
 		at, err = page.ParseTime(value)
 		reset.To = "@" + strconv.FormatInt(at.UnixMilli(), 10)
 	case "age":
-		if reset.ByDuration = value; value == "" {
+		reset.ByDuration = value
+		if value == "" {
 			err = usage.Errorf("give the time to go back, as in 90m, 36h or 7d")
 		}
 		return reset, append(flags, "--by-duration", value), err
@@ -114,7 +116,8 @@ func newResetView(r *http.Request) *resetView {
 func (v *resetView) render(w http.ResponseWriter, r *http.Request, name string) {
 	for _, o := range v.Offsets {
 		m := offsetChange{o, output.OptionalInt{N: o.New - o.Old.N, OK: o.Old.OK}}
-		if v.Moves = append(v.Moves, m); m.By.OK {
+		v.Moves = append(v.Moves, m)
+		if m.By.OK {
 			v.Back, v.Forward = v.Back+max(-m.By.N, 0), v.Forward+max(m.By.N, 0)
 		}
 	}
@@ -139,7 +142,8 @@ func (v *resetView) preview(r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if reset.Flags = visit.Client(r); reset.ByDuration != "" || strings.HasPrefix(reset.To, "@") {
+	reset.Flags = visit.Client(r)
+	if reset.ByDuration != "" || strings.HasPrefix(reset.To, "@") {
 		reset.Timeout = resetTimeout
 	}
 	if v.ResetResult, err = reset.Preview(r.Context(), v.Name); err != nil {
@@ -185,7 +189,8 @@ func decodeResetOffsets(text string) (offsets []group.ResetOffset, err error) {
 // serveResetApply commits the previewed offsets from the POST body. The URL is used only to show the equivalent command.
 func serveResetApply(w http.ResponseWriter, r *http.Request) {
 	v := newResetView(r)
-	if v.Err = v.apply(r); len(v.Offsets) == 0 {
+	v.Err = v.apply(r)
+	if len(v.Offsets) == 0 {
 		v.render(w, r, "reset.html")
 		return
 	}

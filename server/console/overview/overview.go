@@ -77,7 +77,8 @@ func serveOverview(w http.ResponseWriter, r *http.Request) {
 func (v *view) computeTotals() {
 	var racks []string
 	for _, n := range v.Nodes {
-		if v.Leaders += n.Leaders; n.State == report.Active {
+		v.Leaders += n.Leaders
+		if n.State == report.Active {
 			v.Active++
 		}
 		if n.StoreError != "" && v.NoStore == nil {

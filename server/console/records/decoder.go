@@ -58,7 +58,8 @@ func (d *decoder) decode(b []byte) *scan.Decoded {
 	text, err := d.decodeToJSON(b)
 	if errors.As(err, new(*serde.UnavailableError)) || errors.Is(err, errDecodeTimeout) {
 		none := errors.Is(err, client.ErrNoRegistry)
-		if err = schemas.ExplainError(err); !none && d.missed == nil {
+		err = schemas.ExplainError(err)
+		if !none && d.missed == nil {
 			d.missed = err
 		}
 	}
@@ -89,7 +90,8 @@ func (d *decoder) decodeToJSON(b []byte) ([]byte, error) {
 	began := time.Now()
 	_, err := d.codec.SchemaOf(ctx, b)
 	found := time.Now()
-	if d.lookUps -= found.Sub(began); err != nil {
+	d.lookUps -= found.Sub(began)
+	if err != nil {
 		return nil, err
 	}
 	_, text, err := d.codec.Decode(ctx, b)

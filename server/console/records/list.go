@@ -90,7 +90,8 @@ func serveList(w http.ResponseWriter, r *http.Request) {
 		missed = errors.New("some earlier records were not decoded, so the search may have missed them; search again")
 	}
 	if missed != nil {
-		if l.Problems = append(l.Problems, missed); l.Continuation != "" && q.Text != "" {
+		l.Problems = append(l.Problems, missed)
+		if l.Continuation != "" && q.Text != "" {
 			l.Continuation += "&missed"
 		}
 	}

@@ -45,7 +45,8 @@ func readRecord(r *http.Request, limits scan.RecordLimits) (s recordView, err er
 		return s, usage.Errorf("topic %s was deleted and created again, so the offset now means another record", q.Topic)
 	}
 	s = recordView{Record: scan.Record{Partition: q.Partition, Offset: offset}, Topic: q.Topic, TopicID: t.ID, Log: t.Logs[0], Missing: len(p.Records) == 0}
-	if s.ReadOnly = visit.FromRequest(r).ReadOnly; !s.Missing {
+	s.ReadOnly = visit.FromRequest(r).ReadOnly
+	if !s.Missing {
 		s.Record = p.Records[0]
 	}
 	return s, nil
@@ -65,7 +66,8 @@ func serveRecord(w http.ResponseWriter, r *http.Request) {
 	view := page.View{Title: fmt.Sprintf("Offset %d of %s", s.Offset, output.SafeName(s.Topic)), Section: page.Topics, Status: http.StatusNotFound, Data: &s}
 	if !s.Missing {
 		args := fmt.Sprintf("consume %s --partition %d --offset %d --count 1 -o json", output.ShellQuote(s.Topic), s.Partition, s.Offset)
-		if s.Command, view.Status = visit.FromRequest(r).Command(args), http.StatusOK; d.decoded {
+		s.Command, view.Status = visit.FromRequest(r).Command(args), http.StatusOK
+		if d.decoded {
 			s.Command = visit.FromRequest(r).RegistryCommand(args + " --decode")
 		}
 	}

@@ -108,7 +108,8 @@ func (e schemaChoice) commandLineFlags(prefix string, text []byte) (flags string
 	if e.Subject == "" || text == nil {
 		return ""
 	}
-	if flags = " " + prefix + "schema " + output.ShellQuote(e.Subject); e.Message != "" {
+	flags = " " + prefix + "schema " + output.ShellQuote(e.Subject)
+	if e.Message != "" {
 		flags += " " + prefix + "message " + output.ShellQuote(e.Message)
 	}
 	return flags

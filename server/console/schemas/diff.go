@@ -36,7 +36,8 @@ func diff(before, after []string) (lines []diffLine) {
 		common = make([]int32, (len(before)+1)*width)
 		for i, old := range slices.Backward(before) {
 			for j, now := range slices.Backward(after) {
-				if common[i*width+j] = max(common[(i+1)*width+j], common[i*width+j+1]); same(old, now) {
+				common[i*width+j] = max(common[(i+1)*width+j], common[i*width+j+1])
+				if same(old, now) {
 					common[i*width+j] = common[(i+1)*width+j+1] + 1
 				}
 			}

@@ -170,7 +170,8 @@ func (s *subjectView) load(ctx context.Context, registry *sr.Client, version, ag
 		return err
 	}
 	withDeleted := sr.WithParams(ctx, sr.ShowDeleted)
-	if slices.Sort(s.Versions); version == 0 && len(s.Versions) > 0 {
+	slices.Sort(s.Versions)
+	if version == 0 && len(s.Versions) > 0 {
 		version = slices.Max(s.Versions)
 	}
 	if s.Shown, err = registry.SchemaByVersion(withDeleted, s.Name, version); err != nil {
@@ -183,7 +184,8 @@ func (s *subjectView) load(ctx context.Context, registry *sr.Client, version, ag
 	if level := registry.Compatibility(sr.WithParams(ctx, sr.DefaultToGlobal), s.Name)[0]; level.Err == nil {
 		s.Level = level.Level.String()
 	}
-	if s.Lines = linesOf(s.Shown.Schema.Schema); against == 0 && at > 0 {
+	s.Lines = linesOf(s.Shown.Schema.Schema)
+	if against == 0 && at > 0 {
 		against = s.Versions[at-1]
 	}
 	if against == 0 || against == version {

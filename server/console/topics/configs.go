@@ -127,7 +127,8 @@ func parseChange(form url.Values) (change topic.Change, err error) {
 	slices.Sort(change.Set)
 	slices.Sort(change.Reset)
 	n, err := parseCount(form, "partitions", 32)
-	if change.Partitions = int32(n); form.Get("partitions") == form.Get("shown-partitions") {
+	change.Partitions = int32(n)
+	if form.Get("partitions") == form.Get("shown-partitions") {
 		change.Partitions = -1
 	}
 	return change, err

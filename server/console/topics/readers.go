@@ -64,7 +64,8 @@ func indexByTopic(groups []group.Group) groupsByTopic {
 				s.readers[o.Topic] = append(s.readers[o.Topic], in)
 			}
 			in.Offsets = append(in.Offsets, o)
-			if in.Partial = in.Partial || !o.Lag.OK; o.Lag.OK {
+			in.Partial = in.Partial || !o.Lag.OK
+			if o.Lag.OK {
 				in.Lag = output.IntOf(in.Lag.N + o.Lag.N)
 			}
 		}

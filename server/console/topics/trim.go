@@ -37,7 +37,8 @@ func parseTrimForm(form url.Values) (t topic.TrimOptions, flags []string, err er
 		at, err = page.ParseTime(value)
 		t.Before = at.Format(time.RFC3339Nano)
 	case "age":
-		if t.OlderThan = value; value == "" {
+		t.OlderThan = value
+		if value == "" {
 			err = usage.Errorf("give an age, as in 90m, 36h or 7d")
 		}
 		return t, append(flags, "--older-than", value), err

@@ -62,7 +62,8 @@ func GroupLagCollector(r *status.Reporter, g *groupcoord.Groups, limitHit func(s
 			if !ok || !o.TopicID.IsZero() && o.TopicID != topic.ID || o.Offset < 0 || !utf8.ValidString(o.Group) {
 				continue // the topic is deleted, nothing is committed, or the group's name is not a valid label
 			}
-			if active[o.Group] = o.Active; o.Queue != nil {
+			active[o.Group] = o.Active
+			if o.Queue != nil {
 				queues = append(queues, *o.Queue)
 				continue
 			}

@@ -26,7 +26,8 @@ func (s slowLink) Put(ctx context.Context, key string, body objstore.Body, o obj
 		case <-time.After(s.tick):
 		case <-ctx.Done():
 		}
-		if <-s.wire; ctx.Err() != nil {
+		<-s.wire
+		if ctx.Err() != nil {
 			return objstore.Info{}, ctx.Err()
 		}
 	}

@@ -52,7 +52,8 @@ func createGCSBucket(_ context.Context, m *Server) error {
 	if err != nil {
 		return err
 	}
-	if _ = resp.Body.Close(); resp.StatusCode != http.StatusOK {
+	_ = resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
 		return errors.New(resp.Status)
 	}
 	return nil

@@ -81,10 +81,12 @@ func (s *scanner) scanResponse(ctx context.Context, r *partitionReader, answer *
 		if !b.hidden {
 			s.scanBatch(r, b)
 		}
-		if s.moved = true; r.dropped {
+		s.moved = true
+		if r.dropped {
 			return
 		}
-		if r.at = min(b.next, r.End); s.Backward {
+		r.at = min(b.next, r.End)
+		if s.Backward {
 			r.at = max(b.first, r.Start)
 		}
 		// Check the byte budget only after a compressed batch: fetched bytes were counted above, so only decompression adds more.
@@ -149,7 +151,8 @@ func (s *scanner) scanBatch(r *partitionReader, b batch) {
 
 // admitRecord computes the sort key of r's next record, and reports whether the record fits into the page.
 func (s *scanner) admitRecord(r *partitionReader, timestamp, firstOffset, lastOffset int64) bool {
-	if r.rank = max(r.rank, s.sortKeyForDirection(timestamp)); !s.pageHasRoomFor(r) {
+	r.rank = max(r.rank, s.sortKeyForDirection(timestamp))
+	if !s.pageHasRoomFor(r) {
 		s.deferToNextPage(r, firstOffset, lastOffset)
 	}
 	return !r.dropped

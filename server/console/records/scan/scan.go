@@ -245,7 +245,8 @@ func (s *scanner) trim(count int) {
 
 // deferToNextPage stops reading r for this page, and leaves the offsets first to last for the next page.
 func (s *scanner) deferToNextPage(r *partitionReader, first, last int64) {
-	if r.dropped, r.at = true, first; s.Backward {
+	r.dropped, r.at = true, first
+	if s.Backward {
 		r.at = last + 1
 	}
 }

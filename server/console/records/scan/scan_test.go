@@ -78,13 +78,15 @@ func randomLog(t *testing.T, random *rand.Rand) (log fakeLog, committed []record
 		o := recordbatch.Options{BaseOffset: offset, Codec: recordbatch.Codec(2 * random.IntN(2)), Transactional: random.IntN(3) == 0, Producer: &recordbatch.Producer{ID: 7}}
 		abort, b := o.Transactional && random.IntN(2) == 0, recordbatch.NewBuilder(o)
 		for range 1 + random.IntN(12) {
-			if now += random.Int64N(9) - 3; random.IntN(2) == 0 {
+			now += random.Int64N(9) - 3
+			if random.IntN(2) == 0 {
 				b.Add(now, nil, nil) // compaction makes a gap of it
 				offset++
 			}
 			r := recordbatch.Record{Offset: offset, Timestamp: now, Key: []byte{byte('a' + random.IntN(4))}, Value: make([]byte, []int{0, 10, 10, 60 << 10}[random.IntN(4)])}
 			b.Add(r.Timestamp, r.Key, r.Value)
-			if offset++; !abort {
+			offset++
+			if !abort {
 				committed = append(committed, r)
 			}
 		}
@@ -138,7 +140,8 @@ func TestPagesShowEachRecordOnce(t *testing.T) {
 			if q.Filter == nil && q.Bytes == 1<<40 && len(want) > 0 {
 				require.NotEmpty(t, p.Records, "seed %d: a link led to an empty page", seed)
 			}
-			if q.From, err = ParseCursor(p.To.String()); p.Ending == AtEnd {
+			q.From, err = ParseCursor(p.To.String())
+			if p.Ending == AtEnd {
 				break
 			}
 			require.NoError(t, err)

@@ -118,7 +118,8 @@ func (t *Topic) Seek(ctx context.Context, to client.Position) Cursor {
 			c[i] = to.N
 		case client.AtTime:
 			offset, err := t.listedOffset(found, lookUpErr, log.Partition)
-			if c[i] = offset; err != nil {
+			c[i] = offset
+			if err != nil {
 				c[i], t.Logs[i].Err = unknownOffset, err
 			} else if offset < 0 { // no record is that new
 				c[i] = math.MaxInt64
