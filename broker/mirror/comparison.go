@@ -47,6 +47,8 @@ func CompareLogs(ours, theirs Records, end cluster.Offset, compacted bool) (Comp
 	for {
 		switch err := cmp.Or(ourErr, theirErr); {
 		case err != nil:
+			// A failed read ends its sequence early. Test for it first, or the unread records would count as missing from
+			// that log.
 			return result, err
 		case u.tracked > maxTrackedRecords:
 			return result, ErrTooManyDifferences
@@ -103,6 +105,8 @@ func (u *unmatchedRecords) add(r Fingerprint, lacking bool) {
 	case r.txn == cluster.NoProducerID:
 		u.decide(keyAt{r.key, r.Offset}, true)
 	default:
+		// Wait for the marker. An aborted record replaces nothing, so it cannot explain why an earlier record of its key is
+		// gone.
 		u.undecided[r.txn] = append(u.undecided[r.txn], keyAt{r.key, r.Offset})
 		u.tracked++
 	}

@@ -155,6 +155,8 @@ func mapBatchError(name string, err error) error {
 // writeLocked appends the request's batches to the log; writeMu is held. The boolean result reports whether the append
 // sealed a segment, which then needs a sync.
 func (p *Partition) writeLocked(req AppendRequest, settings *config.Topic) (AppendResult, bool, error) {
+	// Append checked the role before it took writeMu, and an election may have come since. This second check keeps a deposed
+	// leader from appending (P3).
 	r, err := p.requireLeader(req.CurrentLeaderEpoch)
 	if err != nil {
 		return AppendResult{}, false, err

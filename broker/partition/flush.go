@@ -88,6 +88,8 @@ func (p *Partition) Synced() bool { return !p.log.log.Load().FlushNeeded() }
 func (p *Partition) runFlusher() {
 	defer p.flushers.Done()
 	for {
+		// Clear the request before the sync, not after it. The sync may miss an append that arrives while it runs, so that
+		// append's request must survive for the next round.
 		p.mu.Lock()
 		p.mu.flushAgain, p.mu.unsyncedBytes = false, 0
 		p.mu.Unlock()
@@ -103,6 +105,8 @@ func (p *Partition) runFlusher() {
 		if err != nil {
 			p.mu.flush.failAll(err) // the next sweep tries the sync again
 		}
+		// Look for more work and clear flushing under one hold of mu. An append in between would find a running flusher and
+		// start none, and no sync would complete its ack.
 		more := p.mu.flushAgain || !p.mu.flush.empty() || syncsEveryAppend(p.settings.Load()) && p.log.FlushedOffset() < p.log.EndOffset()
 		if err != nil || p.mu.closed || !more {
 			p.mu.flushing = false

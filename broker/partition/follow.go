@@ -99,11 +99,15 @@ func (p *Partition) AppendFetched(f Fetched) error {
 	if f.Records, err = verifyFetched(f); err != nil {
 		return p.wrap(ErrCorruptBatch, err)
 	}
+	// Choose the path before taking writeMu. A truncation also needs startMu and structure, which come earlier in the lock
+	// order.
 	if p.mustReconcileBeforeAppend(f) || p.hasUnverifiedTail(f) {
 		return p.changeFollowerLogAndCheckpoint(f.LeaderEpoch, func() error { return p.reconcileLogAndAppend(f) })
 	}
 	p.writeMu.Lock()
 	defer p.writeMu.Unlock()
+	// No lock was held during the fetch. If the leader has changed or the log was truncated since, these batches may no
+	// longer continue this log (P3).
 	if err := p.requireFollower(f.LeaderEpoch); err != nil || f.Offset != p.log.EndOffset() {
 		return err
 	}
@@ -185,6 +189,8 @@ func (p *Partition) reconcileLogAndAppend(f Fetched) error {
 	case base < f.Offset:
 		return p.truncateTo(base)
 	}
+	// Store the leader's bound as this log's own. Otherwise the next response would show the same bound as a new one, and
+	// the copy would start over without end (P10).
 	if leaders != own {
 		if err := p.handleLogError(p.log.log.Load().SetCompactedTombstonesBelow(leaders)); err != nil {
 			return err
@@ -211,6 +217,8 @@ func (p *Partition) writeFetched(f Fetched) error {
 	unflushed := int64(end - p.log.FlushedOffset())
 	switch start := min(f.LogStartOffset, end); {
 	case start > p.log.StartOffset():
+		// Only note the offset here; the flusher publishes it once it is durable. The next fetch reports the published
+		// offset, and the leader answers DeleteRecords on that report (P9).
 		p.leaderStart.Store(int64(start))
 		p.requestFlushLocked()
 	case rolled || unflushed > 0 && (syncsEveryAppend(settings) || unflushed >= settings.FlushMessages):
@@ -247,7 +255,10 @@ func (p *Partition) adoptLeaderLogStart() error {
 	}
 	p.startMu.Lock()
 	defer p.startMu.Unlock()
+	// Load it again under startMu. A truncation may have cleared it meanwhile, and the old value may lie past the new log
+	// end.
 	to := p.leaderStart.Load()
+	// A fetch may store a higher offset during the write. Clearing without a comparison would drop that one.
 	defer p.leaderStart.CompareAndSwap(to, 0)
 	if err := p.checkpointLogStart(p.ctx, cluster.Offset(to)); err != nil {
 		return err

@@ -222,6 +222,8 @@ func (s *isrTracker) propose(isr, lagging []cluster.BrokerID, log leaderOffsets,
 	var added []cluster.BrokerID
 	for i := range s.followers {
 		if f := &s.followers[i]; !doubt && pause >= isrExpandBackoff && !f.inSync && f.caughtUp(log) && eligible(f.id, f.epoch) {
+			// Count the follower before the proposal leaves. The controller may add it to the ISR and elect it before this
+			// leader hears of that, so it must already hold every committed record (P8).
 			f.proposed, f.catchUpTarget, f.targetSetAt = true, log.end, now
 			added = append(added, f.id)
 		}

@@ -54,6 +54,8 @@ func (p *Partition) enterRole(l Leadership) (elected *role) {
 		continues && l.LeaderEpoch-old.LeaderEpoch <= l.SameLeaderEpochs:
 		p.continueLeadership(old, l)
 	case same && old.elected && l.PartitionEpoch == old.PartitionEpoch && l.Mirror == old.Mirror:
+		// The same election, delivered again. becomeLeader compares roles by pointer, so a new role would cancel a finish
+		// that is still reading the tier.
 		return old
 	default:
 		l.Leader = cluster.NoBroker
@@ -85,6 +87,8 @@ func (p *Partition) becomeLeader(elected *role, state RemoteState) error {
 	defer p.structure.Unlock()
 	p.writeMu.Lock()
 	defer p.writeMu.Unlock()
+	// The tier was read without a lock. If the role has changed since, this election is over and must not replace the newer
+	// role.
 	if err := p.checkOnline(); err != nil || p.role.Load() != elected {
 		return err
 	}
@@ -95,6 +99,8 @@ func (p *Partition) becomeLeader(elected *role, state RemoteState) error {
 			return err
 		}
 	}
+	// Align before the epoch is recorded. A reset replaces the list of epochs, and moves the log end at which the new epoch
+	// starts.
 	if err := p.alignWithTier(state); err != nil {
 		return err
 	}
@@ -122,6 +128,8 @@ func (p *Partition) becomeLeader(elected *role, state RemoteState) error {
 func (p *Partition) setRole(r *role, failPendingAcks bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	// Fail the acks before the watermarks move. A follower takes its high watermark from the new leader, which may have
+	// other records at these offsets. An ack that still waited would then report lost records as committed.
 	if failPendingAcks {
 		p.failAcksLocked(p.wrap(ErrNotLeader, nil))
 	}

@@ -169,8 +169,10 @@ func (p *Partition) publishLogStart(to cluster.Offset) cluster.Offset {
 
 func (p *Partition) publishLogStartLocked(to cluster.Offset) cluster.Offset {
 	if to = min(to, p.log.EndOffset()); to > p.log.StartOffset() {
-		// Raise the watermarks first, so that no reader sees them below the log start offset.
+		// Tell readers the new start before the last stable offset moves. That offset may move into an open transaction, and a
+		// reader with the old start would take that transaction's deleted records for committed.
 		p.nextStart.Store(int64(to))
+		// Raise the watermarks first, so that no reader sees them below the log start offset.
 		p.raiseWatermarks(to)
 		p.log.SetStartOffset(to)
 		p.nextStart.Store(0)

@@ -168,26 +168,32 @@ func (p *Partition) resetLogAndStartOffset(start cluster.Offset) error {
 // runTruncation calls change to shorten the log; structure and writeMu are held. It first lowers the checkpoints (P11), and
 // blocks reads, syncs, compaction and directory moves meanwhile.
 func (p *Partition) runTruncation(ceiling Checkpoints, change func(*locallog.Log) error) error {
+	// Set the cap before Lower. Until the log is shortened, a periodic checkpoint would write the old offsets back.
 	p.checkpointCap.Store(&ceiling)
 	defer func() {
 		if p.log.Err() == nil { // the offsets of a log that failed midway stay capped
 			p.checkpointCap.Store(nil)
 		}
 	}()
+	// Lower the checkpoints before the log changes (P11). Other records will take the removed offsets, and after a crash the
+	// old checkpoints would count them as synced and committed.
 	if p.cfg.Lower != nil {
 		if err := p.cfg.Lower(ceiling); err != nil {
 			return fmt.Errorf("%s: lower the checkpoints: %w", p.name, err)
 		}
 	}
 	p.leaderStart.Store(0)
+	// The watermarks drop before the log does, so that they never lie past its end (P1).
 	p.lowerWatermarks(ceiling.HighWatermark)
 	p.log.moving.Lock()
+	// A move to another directory may have copied the removed records already. The count makes SwapLog refuse that copy.
 	p.log.changes.Add(1)
 	err := change(p.log.log.Load())
 	p.log.moving.Unlock()
 	if err != nil {
 		return p.handleLogError(err)
 	}
+	// With an offset gap, the log may now end below the ceiling.
 	p.lowerWatermarks(p.log.EndOffset())
 	p.raiseWatermarks(min(p.log.LocalStartOffset(), p.log.EndOffset()))
 	p.refreshLogEnd()

@@ -45,6 +45,8 @@ func (p *Partition) advanceWatermarksLocked(r *role) {
 	default:
 		next = p.mu.sync.replicatedOffset(p.mu.end)
 	}
+	// Store the high watermark before the last stable offset. bounds loads them without mu in the opposite order, and so
+	// never sees the last stable offset above the high watermark (P1).
 	if next > mark {
 		mark, changed = next, true
 		p.highWatermark.Store(int64(mark))

@@ -78,7 +78,9 @@ func (n *Node) withMembershipLock(ctx context.Context, change func(context.Conte
 	}
 	done := make(chan error, 1)
 	go func() {
+		// This goroutine releases the lock. If a caller did so on giving up, a second change could start beside this one.
 		defer func() { <-m.changeLock }()
+		// The controller's role may have moved during the wait for the lock.
 		err := n.checkActiveController()
 		if err == nil {
 			err = change(m.ctx)

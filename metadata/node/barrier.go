@@ -70,6 +70,8 @@ func (b *barrierBatcher) run(stop <-chan struct{}) {
 			return
 		case <-b.wanted:
 		}
+		// Detach the barrier before proposing it, so that later callers get the next one. An entry that was proposed before
+		// a call cannot prove that this node led at the time of the call.
 		b.mu.Lock()
 		next := b.pending
 		b.pending = nil

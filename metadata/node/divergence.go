@@ -180,6 +180,8 @@ func (n *Node) finishRejoin(ctx context.Context) error {
 			return fmt.Errorf("fitting the logs to the cluster's metadata: %w", err)
 		}
 	}
+	// The markers go last, so that a crash during Adopt makes the next start repeat it. Of the two, rejoin goes last: a
+	// start that finds only diverged is refused.
 	if err := n.dir.remove(divergedFileName); err != nil {
 		return err
 	}

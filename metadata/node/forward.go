@@ -57,6 +57,8 @@ func (n *Node) Submit(ctx context.Context, req request.Request) (request.Result,
 		result, err := n.submitOnce(ctx, leader, req)
 		switch {
 		case errors.Is(err, request.ErrOutcomeUnknown) && isIdempotent(req):
+			// Keep this error for every later way of giving up. ErrNotController would tell the caller that nothing was
+			// carried out, but this attempt may have been.
 			unknown = err
 		case errors.Is(err, errNodeStopped):
 			return nil, cmp.Or(unknown, err)
@@ -124,6 +126,8 @@ func (n *Node) submitOnce(ctx context.Context, leader cluster.BrokerID, req requ
 	}
 	reply, err := request.DecodeReply(answer.Reply)
 	if err == nil {
+		// The controller's image has the change, but this node's may lag. Without the wait, a caller could create a topic
+		// and then not find it (D3).
 		err = n.awaitApplied(ctx, answer.Index)
 	}
 	if err != nil {

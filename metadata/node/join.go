@@ -74,6 +74,7 @@ func (n *Node) requestJoinPermission(ctx context.Context, controller peer.Endpoi
 		return err
 	}
 	n.log.Info("joining a cluster", "cluster.id", reply.Info.ClusterID, "controller", controller.Node)
+	// Discard the old metadata only now that a controller has agreed. If no cluster answers, it may be the last copy.
 	if err := n.dir.discardMetadata(); err != nil {
 		return err
 	}
@@ -166,6 +167,8 @@ func (n *Node) joinAndCatchUp(ctx context.Context) error {
 		if err := n.CatchUp(bounded); err != nil {
 			return fmt.Errorf("catching up with the cluster's metadata: %w", err)
 		}
+		// Catch up first. finishRejoin takes logs that have seen a higher index than the image for diverged, so a lagging
+		// image would have sound logs set aside.
 		if err := n.finishRejoin(ctx); err != nil {
 			return err
 		}

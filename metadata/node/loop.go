@@ -130,6 +130,8 @@ func (l *controllerLoop) run() {
 			l.onLeadershipChange(leadership)
 		}
 		requests := l.requests
+		// Only this goroutine empties done. If it took requests until queue and done were full, it would block in push for
+		// good.
 		if l.inFlight >= maxInFlightProposals {
 			requests = nil
 		}
@@ -149,6 +151,7 @@ func (l *controllerLoop) run() {
 		case <-ticks:
 			l.tick()
 		case <-died:
+			// Take the next channel before fencing, or a death during the fencing would wait for a tick.
 			died = l.live.deaths.next()
 			l.fenceDeadBrokers()
 		case <-changed:
@@ -190,6 +193,8 @@ func (l *controllerLoop) drain() {
 // onLeadershipChange stops the controller, and begins to start it again if this node leads Raft.
 func (l *controllerLoop) onLeadershipChange(t quorum.Leadership) {
 	l.leadership = t
+	// Stop even if this node leads again. Another node may have led in between, and the controller would go on from an image
+	// that lacks that node's commands.
 	l.ctrl.Stop()
 	l.generation++
 	if t.Leader {
@@ -211,10 +216,13 @@ func (l *controllerLoop) requestStartBarrier() {
 
 func (l *controllerLoop) activateController(b startBarrierResult) {
 	l.startBarrierPending = false
+	// A barrier from an earlier leadership proves nothing about the commands that another controller has committed since.
 	if b.err != nil || b.count != l.leadership.Count || !l.leadership.Leader {
 		return // the next leadership change or tick tries again
 	}
 	l.log.Info("this node is the active controller", "epoch", l.leadership.Term)
+	// Read the image before Start's commands are proposed. They raise the index, which would hide that the metadata was
+	// restored from a backup. They also replace the previous controller with this node.
 	l.indexOnce.Do(func() { l.indexBeforeStart = l.state.Image().Index() })
 	previous := l.state.Image().Controller()
 	l.activeSince = time.Now()
@@ -302,8 +310,10 @@ func (l *controllerLoop) finishItem(it *inFlightItem) {
 	current := it.generation == l.generation
 	switch {
 	case !current && it.proposal == nil:
+		// This request proposed nothing, but its answer was computed from commands that have since been dropped.
 		it.err = errEarlierChangeFailed
 	case current && it.err != nil:
+		// The controller computed every later command as if this one had succeeded, so they are dropped with it (D4).
 		l.log.Warn("a metadata change failed", "err", it.err)
 		l.discardInFlight()
 	case current && it.proposal != nil:
@@ -337,10 +347,14 @@ func (l *controllerLoop) answer(it *inFlightItem) {
 	switch {
 	case it.err == nil:
 		o.result, o.err = it.reply(l.state.Image())
+		// No commit of this request shows that this node still leads. A deposed controller would answer from stale metadata,
+		// so submit holds the answer until a barrier commits (D3).
 		if it.proposal == nil && !l.q.HasSingleMember() {
 			o.unconfirmed = l.leadership.Term
 		}
 	case errors.Is(it.err, errEarlierChangeFailed), errors.Is(it.err, quorum.ErrNotLeader) && it.first:
+		// Submit sends the request again after this error, so nothing of it may have been committed. A refusal of a later
+		// command does not show that: the commands before it may be in the log.
 		o.err = errNoActiveController
 	default:
 		o.err = fmt.Errorf("%w: %w", request.ErrOutcomeUnknown, it.err)

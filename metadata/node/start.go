@@ -70,6 +70,8 @@ func (n *Node) startRaftAndController() error {
 	n.startForwardingHandlersAndMonitors()
 	n.members.running.Store(true)
 	if n.cfg.Mesh != nil {
+		// Serve the checked stream first. A peer that finds only the plain one takes this node for an older release, and
+		// connects without comparing histories (D9).
 		n.cfg.Mesh.HandleStream(historyCheckedRaftStream, peer.Controller, n.members.streams.serveHistoryCheckedStream)
 		n.cfg.Mesh.HandleStream(raftStream, peer.Controller, n.members.streams.serve)
 	}
@@ -101,6 +103,8 @@ func (n *Node) prepareDirectory(ctx context.Context, logDirsClusterID string) er
 	case d.fresh:
 		n.setMeshIdentity(logDirsClusterID, d.DirectoryID)
 	}
+	// Answer probes before looking for a cluster. The founder waits for an answer from every voter (D6), so voters that
+	// answered only afterwards would wait for each other for good.
 	if n.cfg.Mesh != nil {
 		n.serveMembershipCalls()
 	}

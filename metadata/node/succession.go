@@ -85,6 +85,8 @@ func (n *Node) HandOver(ctx context.Context) {
 	successor := slices.MinFunc(able, longestLogFirst).Node
 	settling, cancel := context.WithTimeout(ctx, successorSearchTimeout)
 	defer cancel()
+	// Let the changes in flight commit before the role moves. The transfer could fail them with ErrOutcomeUnknown, which
+	// Submit repeats only for idempotent requests. A paused request is safe to send to the successor.
 	resume, settled := n.pauseRequests(settling)
 	defer resume()
 	if !settled {

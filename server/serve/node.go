@@ -221,34 +221,54 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		return n, nil
 	}
 	restored := n.storeFiles().ClaimRecordRemoved() // read now, because the start writes the record again
+	// Close undoes these steps in reverse, so a step's place also decides what still runs while it stops.
 	for _, part := range []func(context.Context) error{
+		// Connections between nodes use TLS and log in, so keys and logins come first.
 		n.openKeyStores,
 		n.openSASL,
 		n.openPeerConnections,
+		// Lock the directories and bind the ports before the metadata starts. A second process or a port in use then fails
+		// the start before this node has founded or joined a cluster.
 		n.openDirectories,
 		n.listen,
+		// While topics are tiered, the controller compares a joining node's store with its own. So the store opens first.
 		n.openStoreBeforeJoin,
 		n.startMetadata,
+		// Every start raises the metadata's index. Record at once that it is older than the logs, before another step can
+		// fail and the raised index hides that.
 		n.detectStaleMetadata,
 		n.watchConfig,
 		n.watchSCRAMUsers,
 		n.openCoordinatorViews,
 		n.openKeyIndex,
+		// This repairs older metadata, so it comes before any log is opened. Otherwise the replicas would take newer topics
+		// for deleted ones, and an outdated retention.ms would delete records.
 		n.startTier,
+		// Before the replicas, which would delete the local segments that the repair of a damaged object needs.
 		n.openObjectRepairer,
 		n.openBucketWriteStore,
+		// Before the replicas take writes, and before startArchive claims the store. The claim writes remote-claim.json
+		// again, whose absence tells the guard of a restore.
 		n.startRestoreGuard,
+		// A replica reports its role to the coordinators and to replication as soon as it has one, so they exist first.
 		n.startTransactionRouter,
 		n.startGroupCoordinator,
 		n.startTransactions,
 		n.startReplication,
 		n.reservePeerDescriptors,
 		n.startReplicas,
+		// This reads the open logs to raise leader epochs and producer ids, and no replica leads before register. A producer
+		// id that was given out twice would have new records dropped as duplicates.
 		n.startMetadataCheckpoints,
+		// This builds the handler; becomeReady lets clients in. It comes before register, so that a stopping broker still
+		// answers requests while it hands its partitions over.
 		n.serve,
 		n.register,
+		// Only an unfenced broker is known to have every ACL. Earlier, the authorizer could miss a denial.
 		n.markACLsLoaded,
 		n.createInitialSCRAMUsers,
+		// This claims the store, and its close releases the claim. The parts that delete there come after it, so that they
+		// have stopped before a successor may begin.
 		n.startArchive,
 		n.startBundleDeletion,
 		n.startCompactor,

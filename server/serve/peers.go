@@ -14,7 +14,7 @@ import (
 	"strandline/metadata/image"
 )
 
-// openPeerConnections prepares the connections to other nodes. It is the first part to start,
+// openPeerConnections prepares the connections to other nodes. It starts before the metadata,
 // so the node stays reachable until its metadata plane has stopped.
 func (n *Node) openPeerConnections(context.Context) (err error) {
 	n.nodeAuth, err = nodeauth.New(nodeauth.Config{

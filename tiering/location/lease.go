@@ -141,6 +141,8 @@ func (o *Ownership) Close(ctx context.Context) error {
 	case <-ctx.Done():
 		return nil
 	}
+	// End the lease before releasing the claim. A successor that finds a released claim deletes at once, so MayDelete must
+	// already fail here (O2).
 	l.mu.Lock()
 	l.state = leaseEnded
 	l.mu.Unlock()
@@ -359,17 +361,22 @@ func (o *Ownership) acquireClaim(ctx context.Context, location string, record cl
 	if err != nil {
 		return err
 	}
+	// Record this process on disk before its claim can reach the store. After a crash in between, the next start would find
+	// a claim of an unknown process, take it for a copy of the disks, and refuse the store.
 	if l.cfg.Save != nil {
 		if err := l.cfg.Save(b); err != nil {
 			return fmt.Errorf("record the claim to the object store: %w", err)
 		}
 	}
+	// The lease counts from before the request. A successor's wait can begin as soon as the claim is stored, so a slow
+	// response must not lengthen the lease (O2).
 	began := time.Now()
 	claim := Claim{Number: number, Incarnation: l.incarnation}
 	if err := o.putClaim(ctx, &claim, true); err != nil {
 		if !errors.Is(err, objstore.ErrExists) {
 			return err
 		}
+		// The claim that exists may be this process's own, from a PUT whose response was lost. So read it before giving up.
 		last, rerr := o.readClaim(ctx, o.claimKey(number))
 		if rerr != nil {
 			return rerr
@@ -397,6 +404,8 @@ func (o *Ownership) extendClaim(ctx context.Context) error {
 	l := o.lease
 	began := time.Now()
 	l.mine.Renewals++
+	// Write first, then look for a higher claim. A successor writes its claim, and then reads this one again. So either this
+	// process sees the successor, or the successor sees this renewal and delays its deletions (O2).
 	if err := o.putClaim(ctx, &l.mine, false); err != nil {
 		return err
 	}
@@ -411,6 +420,7 @@ func (o *Ownership) extendClaim(ctx context.Context) error {
 	if l.mine.Renewals == 1 {
 		o.dropOldClaims(ctx)
 	}
+	// Extend the lease only after the listing. The PUT succeeds for a superseded claim too, so it proves nothing alone.
 	l.mu.Lock()
 	l.renewed = began
 	l.mu.Unlock()

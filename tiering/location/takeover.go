@@ -96,6 +96,8 @@ func (o *Ownership) AwaitClaimsExpired(ctx context.Context, onPoll func(left tim
 			}
 		}
 		seen = now
+		// Silence counts from the end of the read that showed a change to the start of this read. A claim may be renewed
+		// while a slow read is under way, so that time must not count (O3).
 		if seen.TakeoverWait() == 0 || began.Sub(since) > seen.TakeoverWait() {
 			return seen, nil
 		}
@@ -119,6 +121,8 @@ func (o *Ownership) TakeOver(ctx context.Context, previousOwner Owner, expiredCl
 			return err
 		}
 	}
+	// Read the claims again after superseding them. A broker that renewed between the wait and that write has a valid lease,
+	// and may be deleting. One that renews later finds the higher claim and stops.
 	now, err := o.ForeignClaims(ctx)
 	if err != nil {
 		return err

@@ -56,6 +56,8 @@ func (g *Gate) Verify(ctx context.Context) error {
 	if before == here {
 		return nil
 	}
+	// Record the new address only after the checks have passed. The next start would otherwise see no change of address, and
+	// skip the comparison that this one failed or could not make.
 	data, err := json.Marshal(here)
 	if err != nil {
 		return err

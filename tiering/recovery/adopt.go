@@ -28,6 +28,8 @@ func AdoptClusterMetadata(ctx context.Context, cfg Config) error {
 			kept[tp] = max(p.LeaderEpoch, used[tp.Topic]) + leaderEpochGap
 		}
 	}
+	// Raise the counters before the checkpoint is overwritten below. It holds the leader epochs and producer ids that the
+	// diverged metadata gave out, and a repeated call needs them.
 	err := r.submit(ctx, request.RaiseCounters{
 		LeaderEpochs: kept, NextProducerID: max(img.NextProducerID(), saved.NextProducerID) + producerIDGap,
 	})
@@ -47,6 +49,8 @@ func AdoptClusterMetadata(ctx context.Context, cfg Config) error {
 	if b, ok := img.Broker(r.self()); ok {
 		epoch = b.Epoch
 	}
+	// Lower the indexes only after the logs are set aside. They may be the only sign of the divergence, and without it the
+	// start after a crash would open those logs as they are.
 	if err := cfg.Dirs.CapMetadataIndexes(img.Index(), epoch); err != nil {
 		return err
 	}

@@ -120,6 +120,8 @@ func (s *Service) takeOver(ctx context.Context, j *job, owner location.Owner) (p
 	if err := both.Wait(); err != nil {
 		return preview, err
 	}
+	// Mark the recovery before the takeover. Owning the store lets this cluster delete there, and without the mark it would
+	// begin to delete the lost cluster's bundles.
 	if _, err := s.submit(ctx, request.MarkRecovery{Running: len(j.Names) == 0, RestWaits: len(j.Names) > 0}); err != nil {
 		return preview, err
 	}
@@ -233,6 +235,8 @@ func (s *Service) restoreTopics(ctx context.Context, j *job, p *planner) error {
 			return fmt.Errorf("writing the restored group offsets to the store: %w", err)
 		}
 	}
+	// Only this request gives the topics leaders (V9). An earlier leader would give new records the offsets of segments that
+	// are not restored yet. The hold that it eases also tells a later run which topics to finish.
 	if _, err := s.submit(ctx, ease); err != nil {
 		return err
 	}

@@ -120,6 +120,8 @@ func (g *Guard) blockWritesUntilStoreCompared(cause string) error {
 	g.causeMu.Lock()
 	defer g.causeMu.Unlock()
 	if !g.active.Load() {
+		// Forget the results of an earlier comparison. A partition that has matched is not compared again, so it would keep
+		// taking writes although there is a new cause.
 		g.mu.Lock()
 		clear(g.comparisons)
 		g.mu.Unlock()
@@ -305,6 +307,8 @@ func (g *Guard) compareAll(ctx context.Context, due []guardedPartition) {
 // compare reports whether a partition's objects are newer than its metadata, using the same logic as `tier recover`.
 func (g *Guard) compare(ctx context.Context, w manifest.Writer, tp cluster.TopicPartition) (ahead bool, _ error) {
 	p := scannedPartition{storedPartition: storedPartition{tp: tp, summary: catalog.NewSummary(), sizes: map[string]int64{}, found: map[string]candidateSegment{}}}
+	// List first and catch up afterwards. In the other order, an ordinary upload in between would be in the listing but not
+	// in the catalog, and the store would seem to be ahead.
 	for info, err := range w.Store.List(ctx, w.Layout.PartitionPrefix(tp), "") {
 		if err != nil {
 			return false, err

@@ -92,6 +92,8 @@ func Inspect(cfg Config) (*Recovery, error) {
 	if r.behind = highestMetadataIndexInLogDirs(r.saved, r.survey) > r.cfg.FoundIndex; !r.behind {
 		return r, nil
 	}
+	// Record the finding before any repair. A refused or interrupted start raises the index too, and once that has passed
+	// the logs' index, the metadata would no longer look older (V1).
 	return r, r.writeNumberFile(recoveryPendingFile, r.cfg.FoundIndex)
 }
 
@@ -147,8 +149,11 @@ func (r *Recovery) Run(ctx context.Context, store objstore.Store, o Options) (re
 	storeErr := r.planRemoteSegmentRestore(ctx, store, p)
 	r.suspendDeletion(p)
 	lost, outrun, unverified := p.losses(), p.foldersBehindStore(), p.unverifiedFolders()
+	// Every refusal comes before apply, so a refused start changes no topic and no segment (V2).
 	switch {
 	case ctx.Err() != nil:
+		// This comes before AcceptLoss. A cancelled scan is incomplete, and its losses include records that the store still
+		// has.
 		return false, context.Cause(ctx)
 	case o.AcceptLoss:
 	case storeErr != nil && (r.behind || holes):
@@ -224,9 +229,12 @@ func (r *Recovery) hasTieredOffsetGaps() bool {
 // finishRepair records the repaired metadata's index in the log directories, and removes recoveryPendingFile.
 func (r *Recovery) finishRepair() error {
 	img := r.cfg.Metadata.Image()
+	// The folders still name indexes of the lost metadata. The next start would take those for a sign of another restore.
 	if err := r.cfg.Dirs.CapMetadataIndexes(img.Index(), cluster.NoBrokerEpoch); err != nil {
 		return err
 	}
+	// Write the metadata's count before the checkpoint's. Inspect takes a checkpoint with the higher count as proof that the
+	// metadata is older.
 	r.saved.Repairs++
 	if err := r.writeNumberFile(recoveryCountFile, r.saved.Repairs); err != nil {
 		return err
@@ -234,6 +242,8 @@ func (r *Recovery) finishRepair() error {
 	if err := r.writeCheckpoint(img, r.cfg.Broker.LogDirs...); err != nil {
 		return err
 	}
+	// This file goes last. The steps above erase the other evidence, so after a crash only it tells the next start to finish
+	// (V1).
 	if err := r.cfg.FS.Remove(r.path(recoveryPendingFile)); err != nil {
 		return err
 	}

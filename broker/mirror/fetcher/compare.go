@@ -46,6 +46,8 @@ func (c *copier) compare(l *fetchLoop) (answer, error) {
 	if err != nil {
 		return a, err
 	}
+	// Clear these only after the whole comparison has passed. After a failure, the next attempt must compare the same range,
+	// and not only the last record.
 	c.lostFrom = nil
 	if c.fullComparisonIsDue() {
 		c.setFullComparisonAt(0)
@@ -56,6 +58,8 @@ func (c *copier) compare(l *fetchLoop) (answer, error) {
 // compareRecords takes the source's answer at our last record, and compares earlier records if that one is not enough.
 func (c *copier) compareRecords(l *fetchLoop, a answer) error {
 	from := c.last.Offset
+	// The first two cases come before the test of the last record. An equal last record does not show a tombstone that was
+	// missed, nor earlier records that the source lost and replaced.
 	switch {
 	case c.fullComparisonIsDue():
 		from = 0
@@ -70,7 +74,9 @@ func (c *copier) compareRecords(l *fetchLoop, a answer) error {
 		return err
 	}
 	defer c.m.comparisons.Release(1)
-	// Widen the range until it has a record that compaction has left in both logs.
+	// Widen the range until it has a record that compaction has left in both logs. Each round reads its whole range again,
+	// so the range grows 17-fold to keep the rounds few. The second term of min ends a step just below offset 0, so that it
+	// cannot overflow. The range never reaches below start, where one of the logs has nothing to compare.
 	for start := max(a.logStart, c.log.LogStartOffset()); ; from -= 16 * min(c.last.Offset+1-from, from/16+1) {
 		if shared, err := c.compareFrom(l, max(from, start)); err != nil || shared || from <= start {
 			return err
@@ -98,6 +104,8 @@ func (c *copier) compareFrom(l *fetchLoop, from cluster.Offset) (shared bool, er
 
 // confirmUnmatched returns a stopError if one log still holds the record that the other lacked.
 func (c *copier) confirmUnmatched(l *fetchLoop, offset cluster.Offset, remedy string) error {
+	// The two logs were read over some time, during which retention or compaction may have removed the record from both. A
+	// stop is durable (M5), so look again before asking for one.
 	if start, err := l.listOffset(c, earliestTimestamp); err != nil || start > offset {
 		return err
 	}
@@ -124,6 +132,8 @@ func (c *copier) sourceIsShorter(l *fetchLoop) error {
 	if err != nil || end >= c.log.LogEndOffset() {
 		end = 0 // unknown
 	}
+	// Keep the lowest end that was seen. The source may grow past our end again with other records, and the comparison must
+	// then begin where the loss did.
 	if c.lostFrom == nil || end < *c.lostFrom {
 		c.lostFrom = &end
 	}

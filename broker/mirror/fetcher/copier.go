@@ -102,6 +102,7 @@ func (c *copier) append(l *fetchLoop, a answer) (int, error) {
 	if c.log.LogStartOffset() >= a.From {
 		c.emptyAt = time.Now()
 	}
+	// Check a gap before appending past it. Afterwards it lies below the log end, and no later fetch shows it again.
 	if a.LacksOffsets() {
 		if err := c.checkRemovals(l, a); err != nil {
 			return 0, err

@@ -88,6 +88,8 @@ func (c *copier) join(failedAt time.Time) error {
 	if err := c.loadLastRecord(); err != nil {
 		return err
 	}
+	// Take the time before the requests. The source's end in the answer covers all that was produced until then. A later
+	// time would count records as copied that arrived after the answer.
 	l, asked := c.m.loopFor(table.client, c.leader), time.Now()
 	a, err := c.compare(l)
 	if errors.Is(err, kerr.OffsetOutOfRange) {
