@@ -7,7 +7,6 @@ import (
 
 	"strandline/admin/report"
 	"strandline/admin/units"
-	"strandline/tiering/compaction"
 )
 
 // DescribeTierCompaction prints a partition's compaction in the store, for `topic describe`.
@@ -21,7 +20,7 @@ func DescribeTierCompaction(w io.Writer, c *report.TierCompaction) {
 
 func NextCompactionStepText(c *report.TierCompaction) string {
 	text := oneLine(c.Detail)
-	if c.Activity == string(compaction.WaitingAfterError) {
+	if c.Activity == report.ActivityWaitingAfterError {
 		text = "waits for the next try" // CompactionWarnings reports the error itself
 	}
 	if c.WaitSeconds != nil && *c.WaitSeconds > 0 {

@@ -2,6 +2,9 @@ package report
 
 import "strandline/internal/cluster"
 
+// ActivityWaitingAfterError is the TierCompaction.Activity of a partition whose last step has failed.
+const ActivityWaitingAfterError = "waiting_after_error"
+
 // TierCompaction is the state of log compaction for a partition's segments in the object store, as reported by its leader.
 type TierCompaction struct {
 	// LiveBytes, DeadBytes and UnindexedBytes add up to the total size of the stored batches.

@@ -37,14 +37,15 @@ var table = map[string][]string{
 	"internal/metaprops":    {},
 	"internal/connlimit":    {},
 	"internal/planted":      {},
+	"internal/radix":        {},
 	"internal/ratelimit":    {},
 	"internal/textfile":     {},
 	"internal/varint":       {},
 
-	"metadata/access":     {"internal/varint"},
+	"metadata/access":     {"internal/radix", "internal/varint"},
 	"metadata/config":     {"internal/keystore"},
 	"metadata/request":    {},
-	"metadata/image":      {"metadata/command", "metadata/request", "internal/varint"},
+	"metadata/image":      {"internal/radix", "metadata/command", "metadata/request", "internal/varint"},
 	"metadata/catalog":    {"metadata/request", "internal/varint"},
 	"metadata/command":    {"metadata/catalog", "metadata/request", "internal/varint"},
 	"metadata/placement":  {},
@@ -198,7 +199,7 @@ var table = map[string][]string{
 	},
 
 	"cmd/strandline":          {"admin/client", "admin/output", "admin/release", "admin/usage", "server/console", "server/crash", "server/serve", "server/status/metrics", "broker/admin", "broker/api", "broker/storage/segment", "internal/disk", "tiering/manifest", "tiering/segmentobject"},
-	"admin/output":            {"admin/report", "admin/units", "tiering/compaction"},
+	"admin/output":            {"admin/report", "admin/units"},
 	"admin/progress":          {"admin/output"},
 	"admin/usage":             {"admin/output"},
 	"admin/client":            {"schema/rest", "admin/output", "admin/usage", "admin/configfile", "admin/report", "broker/api", "broker/security/clientauth", "schema/registryclient", "internal/keystore", "internal/peer"},
@@ -242,16 +243,17 @@ var archive = []string{
 
 // engines names the only package that may import a third-party module.
 var engines = map[string]string{
-	"github.com/cockroachdb/pebble": "metadata/store",
-	"github.com/hashicorp/raft":     "metadata/quorum",
-	"github.com/aws/":               "tiering/objstore",
-	"github.com/Azure/":             "tiering/objstore",
-	"github.com/minio/":             "tiering/objstore",
-	"github.com/twmb/avro":          "schema/format",
-	"github.com/bufbuild/":          "schema/format",
-	"github.com/santhosh-tekuri/":   "schema/format",
-	"google.golang.org/protobuf":    "schema/format",
-	"github.com/apache/":            "table",
+	"github.com/cockroachdb/pebble":           "metadata/store",
+	"github.com/hashicorp/raft":               "metadata/quorum",
+	"github.com/hashicorp/go-immutable-radix": "internal/radix",
+	"github.com/aws/":                         "tiering/objstore",
+	"github.com/Azure/":                       "tiering/objstore",
+	"github.com/minio/":                       "tiering/objstore",
+	"github.com/twmb/avro":                    "schema/format",
+	"github.com/bufbuild/":                    "schema/format",
+	"github.com/santhosh-tekuri/":             "schema/format",
+	"google.golang.org/protobuf":              "schema/format",
+	"github.com/apache/":                      "table",
 }
 
 // sourceFile is one parsed file of ours.

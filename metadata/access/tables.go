@@ -4,8 +4,7 @@ import (
 	"fmt"
 	"iter"
 
-	iradix "github.com/hashicorp/go-immutable-radix/v2"
-
+	"strandline/internal/radix"
 	"strandline/internal/varint"
 )
 
@@ -79,40 +78,26 @@ type entry interface{ Row() Row }
 // Table is an immutable set of entries. Two tables that are equal by == have the same
 // entries, so one comparison tells a reader that nothing has changed.
 type Table[T entry] struct {
-	tree *iradix.Tree[*T] // nil while empty
+	tree radix.Tree[*T]
 }
 
 // Len returns the number of entries.
-func (t Table[T]) Len() int {
-	if t.tree == nil {
-		return 0
-	}
-	return t.tree.Len()
-}
+func (t Table[T]) Len() int { return t.tree.Len() }
 
 // All yields the entries in the order of their rows.
 func (t Table[T]) All() iter.Seq[T] { return func(yield func(T) bool) { t.walk(nil, yield) } }
 
 // walk yields the entries under a prefix. It returns false if yield stopped the walk.
 func (t Table[T]) walk(prefix []byte, yield func(T) bool) bool {
-	more := true
-	if t.tree != nil {
-		t.tree.Root().WalkPrefix(prefix, func(_ []byte, e *T) bool {
-			more = yield(*e)
-			return !more
-		})
-	}
-	return more
+	return t.tree.WalkPrefix(prefix, func(e *T) bool { return yield(*e) })
 }
 
 func (t Table[T]) rows(yield func(Row) bool) bool {
 	return t.walk(nil, func(e T) bool { return yield(e.Row()) })
 }
 
-func (t Table[T]) find(key []byte) (e *T) {
-	if t.tree != nil {
-		e, _ = t.tree.Get(key)
-	}
+func (t Table[T]) find(key []byte) *T {
+	e, _ := t.tree.Get(key)
 	return e
 }
 
@@ -134,21 +119,15 @@ func appendTableDiff[T entry](rows []Row, from, to Table[T]) []Row {
 	if from == to {
 		return rows
 	}
-	if to.tree != nil {
-		to.tree.Root().Walk(func(key []byte, e *T) bool {
-			if old := from.find(key); old != e && (old == nil || (*old).Row() != (*e).Row()) {
-				rows = append(rows, (*e).Row())
-			}
-			return false
-		})
+	for key, e := range to.tree.From(nil) {
+		if old := from.find(key); old != e && (old == nil || (*old).Row() != (*e).Row()) {
+			rows = append(rows, (*e).Row())
+		}
 	}
-	if from.tree != nil {
-		from.tree.Root().Walk(func(key []byte, _ *T) bool {
-			if to.find(key) == nil {
-				rows = append(rows, Row{Key: string(key)})
-			}
-			return false
-		})
+	for key := range from.tree.From(nil) {
+		if to.find(key) == nil {
+			rows = append(rows, Row{Key: string(key)})
+		}
 	}
 	return rows
 }
@@ -157,7 +136,7 @@ func appendTableDiff[T entry](rows []Row, from, to Table[T]) []Row {
 type tableEditor[T entry] struct {
 	from Table[T]
 	read func(key, value *varint.Reader) T
-	txn  *iradix.Txn[*T] // nil before the first change
+	txn  *radix.Editor[*T] // nil before the first change
 }
 
 func newTableEditor[T entry](t Table[T], read func(key, value *varint.Reader) T) *tableEditor[T] {
@@ -167,11 +146,7 @@ func newTableEditor[T entry](t Table[T], read func(key, value *varint.Reader) T)
 // apply returns false for a row that cannot be read.
 func (e *tableEditor[T]) apply(r Row) bool {
 	if e.txn == nil {
-		tree := e.from.tree
-		if tree == nil {
-			tree = iradix.New[*T]()
-		}
-		e.txn = tree.Txn()
+		e.txn = e.from.tree.Edit()
 	}
 	key := []byte(r.Key)
 	if r.Value == "" {
@@ -187,8 +162,5 @@ func (e *tableEditor[T]) finish() Table[T] {
 	if e.txn == nil {
 		return e.from
 	}
-	if tree := e.txn.Commit(); tree.Len() > 0 {
-		return Table[T]{tree}
-	}
-	return Table[T]{}
+	return Table[T]{e.txn.Commit()}
 }

@@ -6,9 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	iradix "github.com/hashicorp/go-immutable-radix/v2"
-
 	"strandline/internal/cluster"
+	"strandline/internal/radix"
 	"strandline/metadata/command"
 	"strandline/metadata/request"
 )
@@ -76,8 +75,8 @@ type builder struct {
 	from *Image
 	to   Image
 	at   Position
-	name *iradix.Txn[*Topic]
-	id   *iradix.Txn[*Topic]
+	name *radix.Editor[*Topic]
+	id   *radix.Editor[*Topic]
 
 	touched map[cluster.TopicID]*touchedTopic
 	brokers bool // to.brokers has been cloned and may be modified
@@ -470,11 +469,13 @@ func (b *builder) applyConfigsChanged(r command.ConfigsChanged) error {
 func (b *builder) applyGroupConfigsChanged(r command.GroupConfigsChanged) {
 	key := []byte(r.Group)
 	old, _ := b.to.groups.Get(key)
+	groups := b.to.groups.Edit()
 	if m := withConfigChanges(old, r.Changes); m != nil {
-		b.to.groups, _, _ = b.to.groups.Insert(key, m)
+		groups.Insert(key, m)
 	} else {
-		b.to.groups, _, _ = b.to.groups.Delete(key)
+		groups.Delete(key)
 	}
+	b.to.groups = groups.Commit()
 	if !slices.Contains(b.delta.Groups, r.Group) {
 		b.delta.Groups = append(b.delta.Groups, r.Group)
 	}

@@ -10,7 +10,7 @@ import (
 
 func (b *builder) beginTopicTreeTxns() {
 	if b.name == nil {
-		b.name, b.id = b.from.byName.Txn(), b.from.byID.Txn()
+		b.name, b.id = b.from.byName.Edit(), b.from.byID.Edit()
 	}
 }
 

@@ -7,9 +7,8 @@ import (
 	"iter"
 	"slices"
 
-	iradix "github.com/hashicorp/go-immutable-radix/v2"
-
 	"strandline/internal/cluster"
+	"strandline/internal/radix"
 	"strandline/internal/varint"
 	"strandline/metadata/access"
 	"strandline/metadata/command"
@@ -232,7 +231,9 @@ func (l *loader) loadEntry(key []byte, version byte, r *varint.Reader) bool {
 		return true
 	}
 	if kind == groupKey {
-		l.img.groups, _, _ = l.img.groups.Insert(bytes.Clone(rest), command.ReadStrings(r))
+		groups := l.img.groups.Edit()
+		groups.Insert(bytes.Clone(rest), command.ReadStrings(r))
+		l.img.groups = groups.Commit()
 		return true
 	}
 	want := map[byte]int{
@@ -300,7 +301,7 @@ func (l *loader) finish() (*Image, error) {
 		return nil, &CorruptError{Key: []byte{accessKey}, Cause: err.Error()}
 	}
 	slices.SortFunc(i.brokers, func(a, b *Broker) int { return int(a.ID) - int(b.ID) })
-	name, byID := iradix.New[*Topic]().Txn(), i.byID.Txn()
+	name, byID := radix.Tree[*Topic]{}.Edit(), i.byID.Edit()
 	for id, t := range l.topics {
 		if t.topic == nil || int(t.total) != len(t.parts) || t.total == 0 {
 			return nil, &CorruptError{Key: topicIDKey(topicKey, id), Cause: "the topic or some of its partitions are missing"}
@@ -314,7 +315,7 @@ func (l *loader) finish() (*Image, error) {
 			i.totals.add(t.topic, p, 1)
 		}
 		i.parts += len(t.parts)
-		if _, double := name.Insert([]byte(t.topic.Name), t.topic); double {
+		if double := name.Insert([]byte(t.topic.Name), t.topic); double {
 			return nil, &CorruptError{Key: topicIDKey(topicKey, id), Cause: "two topics have this name"}
 		}
 		byID.Insert(id[:], t.topic)

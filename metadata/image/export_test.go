@@ -48,7 +48,7 @@ func (i *Image) Entries() iter.Seq[Entry] {
 }
 
 func (i *Image) topicEntries(yield func(Entry) bool) {
-	for id, t := range topicsFromKey(i.byID, "") {
+	for id, t := range i.byID.From(nil) {
 		for n, p := range t.Partitions {
 			if !yield(Entry{numberedEntryKey(partitionKey, id, int32(n)), encodePartition(p)}) {
 				return
@@ -70,7 +70,7 @@ func (i *Image) topicEntries(yield func(Entry) bool) {
 			}
 		}
 	}
-	for id, t := range topicsFromKey(i.byID, "") {
+	for id, t := range i.byID.From(nil) {
 		if !yield(Entry{append([]byte{topicKey}, id...), encodeTopic(t, int32(len(t.Partitions)))}) {
 			return
 		}

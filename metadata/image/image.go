@@ -5,9 +5,8 @@ import (
 	"slices"
 	"strconv"
 
-	iradix "github.com/hashicorp/go-immutable-radix/v2"
-
 	"strandline/internal/cluster"
+	"strandline/internal/radix"
 	"strandline/metadata/access"
 	"strandline/metadata/command"
 	"strandline/metadata/config"
@@ -28,13 +27,13 @@ const (
 // Image is one state of the cluster. The zero value is not usable; see Empty.
 type Image struct {
 	meta    Meta
-	byName  *iradix.Tree[*Topic]
-	byID    *iradix.Tree[*Topic]
+	byName  radix.Tree[*Topic]
+	byID    radix.Tree[*Topic]
 	pending map[cluster.TopicID]*pendingTopic
 	brokers []*Broker      // sorted by id
 	nodes   []request.Node // sorted by id
 	configs map[cluster.BrokerID]map[string]string
-	groups  *iradix.Tree[map[string]string] // overrides by group id
+	groups  radix.Tree[map[string]string] // overrides by group id
 	access  access.Tables
 	parts   int
 
@@ -132,8 +131,7 @@ func (b *Broker) ReplicaLimit() int {
 // Empty is the image before the first command.
 func Empty() *Image {
 	return &Image{
-		meta:   Meta{Controller: cluster.NoBroker},
-		byName: iradix.New[*Topic](), byID: iradix.New[*Topic](), groups: iradix.New[map[string]string](),
+		meta: Meta{Controller: cluster.NoBroker},
 	}
 }
 
@@ -187,21 +185,8 @@ func (i *Image) Topics() iter.Seq[*Topic] { return i.TopicsFrom("") }
 // TopicsFrom yields the visible topics whose name is at or after from, by name.
 func (i *Image) TopicsFrom(from string) iter.Seq[*Topic] {
 	return func(yield func(*Topic) bool) {
-		for _, t := range topicsFromKey(i.byName, from) {
+		for _, t := range i.byName.From([]byte(from)) {
 			if !yield(t) {
-				return
-			}
-		}
-	}
-}
-
-// topicsFromKey yields a tree's topics from a key on, in the order of keys.
-func topicsFromKey(tree *iradix.Tree[*Topic], from string) iter.Seq2[[]byte, *Topic] {
-	return func(yield func([]byte, *Topic) bool) {
-		it := tree.Root().Iterator()
-		it.SeekLowerBound([]byte(from))
-		for k, t, ok := it.Next(); ok; k, t, ok = it.Next() {
-			if !yield(k, t) {
 				return
 			}
 		}
@@ -235,8 +220,7 @@ func (i *Image) GroupConfig(group string) map[string]string {
 // ConfiguredGroups yields the consumer groups that have overrides, by id.
 func (i *Image) ConfiguredGroups() iter.Seq[string] {
 	return func(yield func(string) bool) {
-		it := i.groups.Root().Iterator()
-		for k, _, ok := it.Next(); ok; k, _, ok = it.Next() {
+		for k := range i.groups.From(nil) {
 			if !yield(string(k)) {
 				return
 			}
