@@ -35,7 +35,7 @@ type BulkWriter struct {
 	db     *DB
 	names  []string
 	out    *bufferedSSTableFile
-	writer *sstable.Writer
+	writer any // see engine; nil between tables
 	err    error
 }
 
@@ -64,7 +64,7 @@ func (b *BulkWriter) Set(key, value []byte) {
 		b.err = b.wrap(b.beginTable())
 	}
 	if b.err == nil {
-		b.err = b.wrap(b.writer.Set(key, value))
+		b.err = b.wrap(b.engine().Set(key, value))
 	}
 }
 
@@ -76,7 +76,7 @@ func (b *BulkWriter) beginTable() error {
 		return err
 	}
 	b.out = &bufferedSSTableFile{file: f, background: b.db.fs.background, buf: make([]byte, 0, bulkWriteBufferBytes)}
-	b.writer = sstable.NewWriter(b.out, b.db.tables)
+	b.writer = sstable.NewWriter(b.out, b.db.tableOptions())
 	return nil
 }
 
@@ -91,7 +91,7 @@ func (b *BulkWriter) finishTable() error {
 	if b.writer == nil {
 		return nil
 	}
-	w := b.writer
+	w := b.engine()
 	b.out.closing.Store(true)
 	b.writer, b.out = nil, nil
 	return b.wrap(w.Close())
@@ -108,10 +108,10 @@ func (b *BulkWriter) Commit() error {
 	}
 	// Sync the log first, so that no earlier batch can be lost once these tables
 	// are durable.
-	if err := b.db.db.LogData(nil, pebble.Sync); err != nil {
+	if err := b.db.engine().LogData(nil, pebble.Sync); err != nil {
 		return b.wrap(err)
 	}
-	if err := b.db.db.Ingest(context.Background(), b.names); err != nil {
+	if err := b.db.engine().Ingest(context.Background(), b.names); err != nil {
 		return b.wrap(err)
 	}
 	b.names = nil
@@ -122,7 +122,7 @@ func (b *BulkWriter) Commit() error {
 }
 
 // l0Sublevels returns how many unmerged (level 0) tables a read of one key may have to check.
-func (d *DB) l0Sublevels() int { return int(d.db.Metrics().Levels[0].Sublevels) }
+func (d *DB) l0Sublevels() int { return int(d.engine().Metrics().Levels[0].Sublevels) }
 
 // Close discards uncommitted writes. It is idempotent.
 func (b *BulkWriter) Close() error {
@@ -134,7 +134,7 @@ func (b *BulkWriter) Close() error {
 		// table is discarded.
 		b.out.aborted.Store(true)
 		b.out.closing.Store(true)
-		_ = b.writer.Close()
+		_ = b.engine().Close()
 	}
 	var errs []error
 	for _, name := range b.names {

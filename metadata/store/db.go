@@ -12,7 +12,6 @@ import (
 	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
-	"github.com/cockroachdb/pebble/v2/sstable"
 
 	"strandline/internal/background"
 	"strandline/internal/disk"
@@ -100,9 +99,9 @@ type Reader interface {
 type DB struct {
 	dir    string
 	fs     *fsAdapter
-	db     *pebble.DB
+	db     any // see engine
 	phase  *atomic.Int32
-	tables sstable.WriterOptions // options for a BulkWriter's tables
+	tables any // see tableOptions; for a BulkWriter's tables
 	// bulkTables counts the tables of all BulkWriters, to give each a unique file name.
 	bulkTables atomic.Uint64
 	gate       closeGuard
@@ -210,11 +209,11 @@ func (d *DB) Get(key []byte) ([]byte, bool, error) {
 		return nil, false, ErrClosed
 	}
 	defer d.gate.leave()
-	return get(d.dir, d.db, key)
+	return get(d.dir, d.engine(), key)
 }
 
 // Scan implements Reader. The DB stays open while the sequence runs.
-func (d *DB) Scan(r Range) iter.Seq2[Entry, error] { return scan(d, d.db, r) }
+func (d *DB) Scan(r Range) iter.Seq2[Entry, error] { return scan(d, d.engine(), r) }
 
 // Last implements Reader.
 func (d *DB) Last(r Range) (Entry, bool, error) {
@@ -222,7 +221,7 @@ func (d *DB) Last(r Range) (Entry, bool, error) {
 		return Entry{}, false, ErrClosed
 	}
 	defer d.gate.leave()
-	return last(d.dir, d.db, r)
+	return last(d.dir, d.engine(), r)
 }
 
 // Snapshot returns a consistent, read-only snapshot of the DB. The caller must close it.
@@ -230,7 +229,7 @@ func (d *DB) Snapshot() (*Snapshot, error) {
 	if !d.gate.enter() {
 		return nil, ErrClosed
 	}
-	return &Snapshot{db: d, snap: d.db.NewSnapshot()}, nil
+	return &Snapshot{db: d, snap: d.engine().NewSnapshot()}, nil
 }
 
 // Flush moves every committed batch into tables, durably.
@@ -239,7 +238,7 @@ func (d *DB) Flush() error {
 		return ErrClosed
 	}
 	defer d.gate.leave()
-	return wrapError(d.dir, nil, d.db.Flush())
+	return wrapError(d.dir, nil, d.engine().Flush())
 }
 
 // SyncCommitted makes all previously committed batches durable. If Pebble fails, it calls Config.Fatal and does not return.
@@ -248,7 +247,7 @@ func (d *DB) SyncCommitted() error {
 		return ErrClosed
 	}
 	defer d.gate.leave()
-	return wrapError(d.dir, nil, d.db.LogData(nil, pebble.Sync))
+	return wrapError(d.dir, nil, d.engine().LogData(nil, pebble.Sync))
 }
 
 // Checkpoint writes a durable, consistent copy of the database to dir, which must not exist. It hard-links the SSTables and
@@ -259,7 +258,7 @@ func (d *DB) Checkpoint(dir string) (err error) {
 	}
 	defer d.gate.leave()
 	defer recoverAsError(&err)
-	return wrapError(d.dir, nil, d.db.Checkpoint(dir, pebble.WithFlushedWAL()))
+	return wrapError(d.dir, nil, d.engine().Checkpoint(dir, pebble.WithFlushedWAL()))
 }
 
 // Stats describes a DB's use of memory and disk, in bytes.
@@ -276,7 +275,7 @@ func (d *DB) Stats() Stats {
 		return Stats{}
 	}
 	defer d.gate.leave()
-	m := d.db.Metrics()
+	m := d.engine().Metrics()
 	return Stats{
 		DiskBytes:     int64(m.DiskSpaceUsage()),
 		LogBytes:      int64(m.WAL.PhysicalSize),
@@ -292,7 +291,7 @@ func (d *DB) Close() error {
 		return nil
 	}
 	d.phase.Store(phaseClosing)
-	return wrapError(d.dir, nil, d.db.Close())
+	return wrapError(d.dir, nil, d.engine().Close())
 }
 
 // closeGuard counts running calls and lets none in after close.

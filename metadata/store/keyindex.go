@@ -107,7 +107,7 @@ func KeyIndexRanges(id uint32) []Range {
 // as of its creation, keeps the DB open until Close, and is not safe for concurrent use.
 type Seeker struct {
 	db *DB
-	it *pebble.Iterator
+	it any // see engine; nil once closed
 }
 
 // NewSeeker returns a seeker over a range.
@@ -115,7 +115,7 @@ func (d *DB) NewSeeker(r Range) (*Seeker, error) {
 	if !d.gate.enter() {
 		return nil, ErrClosed
 	}
-	it, err := d.db.NewIter(&pebble.IterOptions{LowerBound: r.Lower, UpperBound: r.Upper})
+	it, err := d.engine().NewIter(&pebble.IterOptions{LowerBound: r.Lower, UpperBound: r.Upper})
 	if err != nil {
 		d.gate.leave()
 		return nil, wrapError(d.dir, r.Lower, err)
@@ -126,13 +126,13 @@ func (d *DB) NewSeeker(r Range) (*Seeker, error) {
 // Get returns the value of a key, or false. The key must not be below that of the previous
 // call. The value is valid until the next call.
 func (s *Seeker) Get(key []byte) ([]byte, bool, error) {
-	if !s.it.SeekGE(key) {
-		return nil, false, wrapError(s.db.dir, key, s.it.Error())
+	if !s.engine().SeekGE(key) {
+		return nil, false, wrapError(s.db.dir, key, s.engine().Error())
 	}
-	if !bytes.Equal(s.it.Key(), key) {
+	if !bytes.Equal(s.engine().Key(), key) {
 		return nil, false, nil
 	}
-	value, err := s.it.ValueAndErr()
+	value, err := s.engine().ValueAndErr()
 	return value, err == nil, wrapError(s.db.dir, key, err)
 }
 
@@ -141,7 +141,7 @@ func (s *Seeker) Close() error {
 	if s.it == nil {
 		return nil
 	}
-	err := s.it.Close()
+	err := s.engine().Close()
 	s.it = nil
 	s.db.gate.leave()
 	return err

@@ -73,22 +73,22 @@ func scan(d *DB, r pebble.Reader, rng Range) iter.Seq2[Entry, error] {
 // be short-lived. It is for one goroutine.
 type Snapshot struct {
 	db   *DB
-	snap *pebble.Snapshot
+	snap any // see engine; nil once closed
 }
 
 // Get implements Reader, as do the methods below.
-func (s *Snapshot) Get(key []byte) ([]byte, bool, error) { return get(s.db.dir, s.snap, key) }
+func (s *Snapshot) Get(key []byte) ([]byte, bool, error) { return get(s.db.dir, s.engine(), key) }
 
-func (s *Snapshot) Scan(r Range) iter.Seq2[Entry, error] { return scan(s.db, s.snap, r) }
+func (s *Snapshot) Scan(r Range) iter.Seq2[Entry, error] { return scan(s.db, s.engine(), r) }
 
-func (s *Snapshot) Last(r Range) (Entry, bool, error) { return last(s.db.dir, s.snap, r) }
+func (s *Snapshot) Last(r Range) (Entry, bool, error) { return last(s.db.dir, s.engine(), r) }
 
 // Close ends the snapshot; a second Close does nothing.
 func (s *Snapshot) Close() error {
 	if s.snap == nil {
 		return nil
 	}
-	err := s.snap.Close()
+	err := s.engine().Close()
 	s.snap = nil
 	s.db.gate.leave()
 	return err
