@@ -88,7 +88,7 @@ func TestErasure(t *testing.T) {
 				kit.Eventually(t, waitTimeout, "only the store has the values", func() bool {
 					return store.holds("secret-1") && !filesHold(t, filepath.Join(s.Dir, "logs"), "secret")
 				})
-				require.Contains(t, readable(s), "secret-1")
+				s.ReadIntoCacheFiles(func() { require.Contains(t, readable(s), "secret-1") })
 				require.True(t, filesHold(t, s.Dir, "secret-2"), "the cache has it")
 			}
 

@@ -20,10 +20,10 @@ func TestDamageThatVerifyFoundShowsUntilItIsRepaired(t *testing.T) {
 	s.commit("readers", "t", 0, 1)
 	s.flush("t")
 	kit.Eventually(t, kit.ClusterTimeout, "the records are only in the store", func() bool { return s.tier("t").Partitions[0].LocalStartOffset >= 3 })
-	require.Len(t, s.records("t")["t-0"], 4) // which fills the cache
+	leader := int32(s.tier("t").Partitions[0].ReportedBy)
+	s.Node(leader).ReadIntoCacheFiles(func() { require.Len(t, s.records("t")["t-0"], 4) })
 
 	// Neither of the brokers that verify has a replica.
-	leader := int32(s.tier("t").Partitions[0].ReportedBy)
 	first, second := leader%3+1, (leader+1)%3+1
 	verifyOn := func(id int32, want int) {
 		t.Helper()

@@ -97,18 +97,6 @@ func TestLargeSegment(t *testing.T) {
 	require.Less(t, s.Metric("strandline_cache_written_bytes_total"), s.Metric("strandline_remote_read_bytes_total")/10, "a replay stays off the disk")
 }
 
-// readIntoCacheFiles repeats a read until the cache has written files for it.
-func readIntoCacheFiles(t *testing.T, s *kit.Server, read func()) {
-	t.Helper()
-	const apart = 2100 * time.Millisecond // closer reads count as one
-	read()
-	kit.Eventually(t, time.Minute, "the cache writes what is read again", func() bool {
-		<-time.After(apart)
-		read()
-		return s.Metric("strandline_cache_written_bytes_total") > 0
-	})
-}
-
 // watchCache samples a folder until the function that it returns is called,
 // which gives the largest size seen.
 func watchCache(t *testing.T, dir string, limit int64) (stop func() int64) {
@@ -164,7 +152,7 @@ func TestSendfileShare(t *testing.T) {
 			kit.Eventually(t, 30*time.Second, "only the active segment is local", func() bool {
 				return listOffset(t, s.Addr, topic, 0, -4) >= records-recordsPerSegment
 			})
-			readIntoCacheFiles(t, s, func() { readAll(t, s.Addr, topic, records) })
+			s.ReadIntoCacheFiles(func() { readAll(t, s.Addr, topic, records) })
 			require.Zero(t, s.Stop()) // the next reader finds nothing in memory
 			s.MustStart()
 		}

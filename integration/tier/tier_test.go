@@ -356,7 +356,7 @@ func TestJunkInTheCache(t *testing.T) {
 		func(p string) error { return os.WriteFile(p, []byte(strings.Repeat("junk", 5000)), 0o600) },
 		func(p string) error { return os.WriteFile(p, nil, 0o600) },
 	} {
-		readIntoCacheFiles(t, b.Server, func() { b.check("cached", 0, 0, 90, size) })
+		b.ReadIntoCacheFiles(func() { b.check("cached", 0, 0, 90, size) })
 		if i%2 == 0 {
 			require.Zero(t, b.Stop())
 		} else {
