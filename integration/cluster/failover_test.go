@@ -92,6 +92,23 @@ func TestKilledLeaderIsReplacedWithinItsSession(t *testing.T) {
 	}
 }
 
+// A frozen process keeps its sockets, so only a timeout can replace it.
+func TestFrozenLeaderIsReplacedAtTheDefaultTimeouts(t *testing.T) {
+	c := kit.NewCluster(t, 3, nil).WithDefaultTimeouts()
+	c.Start()
+	victim := c.Controller()
+	createLedBy(t, c, "t", victim)
+	c.Write("t", 0, "before")
+	c.Node(victim).Freeze()
+	successor := kit.Dial(t, c.Node(c.Leader("t", 0)).Addr)
+	kit.Eventually(t, kit.ClusterTimeout, "the successor accepts", func() bool {
+		return soleErrorCode(successor.Call(produceOfValue("t", -1, "after"))) == 0
+	})
+	c.Node(victim).Signal(syscall.SIGCONT)
+	c.AwaitInSync("t")
+	require.Equal(t, []string{"before", "after"}, c.Read("t", 0, 2))
+}
+
 // RP-03. The other nodes are frozen when the old leader wakes, so it cannot learn
 // of its successor.
 func TestThawedLeaderAcknowledgesNothing(t *testing.T) {

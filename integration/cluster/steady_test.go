@@ -25,10 +25,11 @@ import (
 // reads. No broker may be fenced, and no leader may move.
 func requireSteady(t *testing.T, buffered int, policy string, disturb func(*kit.Cluster)) {
 	kit.OnlyLong(t, "test-long-steady")
-	c := kit.StartCluster(t, 3, map[string]string{
+	c := kit.NewCluster(t, 3, map[string]string{
 		"log.remote.storage.enable": "false", "log.retention.check.interval.ms": "1000", "log.initial.task.delay.ms": "0",
 		"log.segment.delete.delay.ms": "0", "log.cleaner.backoff.ms": "100",
-	})
+	}).WithDefaultTimeouts()
+	c.Start()
 	c.CreateTopic("t", 6, 3, "cleanup.policy="+policy, "segment.bytes=16777216", "segment.ms=3000", "retention.bytes=33554432")
 	client := c.Client(kgo.ConsumeTopics("t"), kgo.MaxBufferedRecords(buffered), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	ctx, cancel := context.WithCancel(t.Context())
@@ -116,7 +117,7 @@ func TestSilenceThroughUpgradeAndRollback(t *testing.T) {
 	if !ok {
 		t.Skip("needs the history of the repository")
 	}
-	c := kit.NewCluster(t, 3, nil)
+	c := kit.NewCluster(t, 3, nil).WithDefaultTimeouts()
 	for _, s := range c.Nodes {
 		s.Build = previous
 	}

@@ -21,8 +21,17 @@ import (
 // ClusterTimeout bounds every wait for a cluster. It allows for a busy machine.
 const ClusterTimeout = time.Minute
 
+// longSession outlasts every wait of a test. It names the interval that a cluster has by
+// default, because a session alone would change the interval to two seconds.
+var longSession = map[string]string{"broker.session.timeout.ms": "600000", "broker.heartbeat.interval.ms": "1000"}
+
 // Cluster is a set of server processes with one configuration. Node ids start at 1.
 // Each node keeps its client and controller addresses across restarts.
+//
+// Its brokers have a session of ten minutes, so that a stall of the machine moves no leader.
+// A broker that is killed or stopped is still replaced at once, because its sockets close.
+// A test that waits for the successor of a frozen or cut-off broker must call
+// WithDefaultTimeouts, or set a session. Benchmarks and long forms have the default timeouts.
 type Cluster struct {
 	Nodes  []*Server // node i is at index i-1
 	Voters string    // controller.quorum.voters
@@ -72,7 +81,11 @@ func NewCluster(t testing.TB, voters int, set map[string]string) *Cluster {
 
 // NewClusterOn is NewCluster on a network with faults.
 func NewClusterOn(t testing.TB, network Network, voters int, set map[string]string) *Cluster {
-	c := &Cluster{t: t, set: set, network: network}
+	c := &Cluster{t: t, set: map[string]string{}, network: network}
+	if _, benchmark := t.(*testing.B); !benchmark && !Long() {
+		maps.Copy(c.set, longSession)
+	}
+	maps.Copy(c.set, set)
 	var entries []string
 	for id := range int32(voters) {
 		c.sites = append(c.sites, network.Site(id+1))
@@ -81,6 +94,18 @@ func NewClusterOn(t testing.TB, network Network, voters int, set map[string]stri
 	c.Voters = strings.Join(entries, ",")
 	for range voters {
 		c.Add(nil)
+	}
+	return c
+}
+
+// WithDefaultTimeouts leaves the session and the heartbeat of every node unset, from its next
+// start. A broker that is silent for 4 s is then replaced.
+func (c *Cluster) WithDefaultTimeouts() *Cluster {
+	for key := range longSession {
+		delete(c.set, key)
+		for _, s := range c.Nodes {
+			s.Set(key, "-")
+		}
 	}
 	return c
 }
