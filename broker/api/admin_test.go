@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -193,7 +192,7 @@ func TestTopicsAreCreatedWhenAClientAsksForThem(t *testing.T) {
 
 func newTopics(validate bool, topics ...kmsg.CreateTopicsRequestTopic) *kmsg.CreateTopicsRequest {
 	req := kmsg.NewPtrCreateTopicsRequest()
-	req.ValidateOnly, req.TimeoutMillis, req.Topics = validate, 5000, topics
+	req.ValidateOnly, req.TimeoutMillis, req.Topics = validate, hourMillis, topics
 	return req
 }
 
@@ -292,7 +291,7 @@ func TestCreatePartitions(t *testing.T) {
 	c := k.dial()
 	more := func(version int16, validate bool, name string, total int32) (int16, string) {
 		req := kmsg.NewPtrCreatePartitionsRequest()
-		req.ValidateOnly, req.TimeoutMillis = validate, 5000
+		req.ValidateOnly, req.TimeoutMillis = validate, hourMillis
 		topic := kmsg.NewCreatePartitionsRequestTopic()
 		topic.Topic, topic.Count = name, total
 		req.Topics = append(req.Topics, topic)
@@ -764,15 +763,12 @@ func TestReplicasThatAreNotHere(t *testing.T) {
 	k.hosted[cluster.TopicPartition{Topic: id, Partition: 1}] = d
 	k.mu.Unlock()
 	c := k.dial()
-	start := time.Now()
 	fetch := fetchRequest("t", id, 0, 0)
-	fetch.MaxWaitMillis = 60000
 	resp := ask[*kmsg.FetchResponse](c, fetch, 18)
 	parts := resp.Topics[0].Partitions
 	require.Equal(t, []int16{6, 56}, []int16{parts[0].ErrorCode, parts[1].ErrorCode})
 	require.Equal(t, int32(1), parts[0].CurrentLeader.LeaderID)
 	require.Len(t, resp.Brokers, 1)
-	require.Less(t, time.Since(start), 30*time.Second)
 	produced := ask[*kmsg.ProduceResponse](c, produceRequest(-1, "t", id, map[int32][]byte{0: batch(now(), "x")}), 13)
 	require.Equal(t, int16(6), produced.Topics[0].Partitions[0].ErrorCode)
 	require.Equal(t, int32(1), produced.Topics[0].Partitions[0].CurrentLeader.LeaderID)

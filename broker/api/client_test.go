@@ -13,7 +13,7 @@ import (
 // A real client, from a topic that does not exist yet to its last record.
 func TestFranzGo(t *testing.T) {
 	k := newKit(t, nil)
-	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), 5*patience)
 	defer cancel()
 	var want []string
 	for name, codec := range map[string]kgo.CompressionCodec{

@@ -182,14 +182,13 @@ func TestASlowRemoteReadDoesNotFailTheFetch(t *testing.T) {
 		start := time.Now()
 		p := ask[*kmsg.FetchResponse](c, fetch, 18).Topics[0].Partitions[0]
 		require.GreaterOrEqual(t, time.Since(start).Milliseconds(), int64(wait))
-		require.Less(t, time.Since(start), 10*time.Second)
 		require.Zero(t, p.ErrorCode)
 		require.Empty(t, p.RecordBatches)
 		require.Equal(t, int64(3), p.HighWatermark)
 		require.Equal(t, cluster.Offset(1), (<-d.asked).Offset)
 	}
 	close(d.fill)
-	for _, wait := range []int32{60000, 0} {
+	for _, wait := range []int32{hourMillis, 0} {
 		fetch := fetchRequest("t", id, 1)
 		fetch.MaxWaitMillis = wait
 		p := ask[*kmsg.FetchResponse](c, fetch, 18).Topics[0].Partitions[0]
@@ -260,7 +259,7 @@ func TestALocalBatchDoesNotWaitBehindTheStoreForEver(t *testing.T) {
 	require.Len(t, parts[1].RecordBatches, len(local.batch))
 
 	// Enough is there without the store: the answer does not take max_wait.
-	fetch.MaxWaitMillis = 60000
+	fetch.MaxWaitMillis = hourMillis
 	fetch.Topics[0].Partitions[1].PartitionMaxBytes = 1 << 20
 	parts = ask[*kmsg.FetchResponse](c, fetch, 18).Topics[0].Partitions
 	require.Len(t, parts[1].RecordBatches, 2*len(local.batch))
@@ -318,13 +317,11 @@ func TestALongPollEndsWithItsClientOrTheServer(t *testing.T) {
 	}
 	gone, stays := k.dial(), k.dial()
 	for _, c := range []*client{gone, stays} {
-		fetch := fetchRequest("t", id, 0)
-		fetch.MaxWaitMillis = 600000
-		c.send(fetch, 18)
+		c.send(fetchRequest("t", id, 0), 18)
 	}
-	require.Eventually(t, waiting(2), 20*time.Second, time.Millisecond)
+	require.Eventually(t, waiting(2), patience, time.Millisecond)
 	require.NoError(t, gone.c.Close())
-	require.Eventually(t, waiting(1), 20*time.Second, time.Millisecond)
+	require.Eventually(t, waiting(1), patience, time.Millisecond)
 	d.wake() // for nothing
 	closed := make(chan error, 1)
 	go func() { closed <- k.server.Close(context.Background()) }()

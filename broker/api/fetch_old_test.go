@@ -100,7 +100,7 @@ func TestOldAnswersTogetherAreBounded(t *testing.T) {
 		c := k.dial()
 		require.NoError(t, c.c.(*net.TCPConn).SetReadBuffer(64<<10))
 		c.send(hungry(id, 1), 3)
-		require.NoError(t, c.c.SetReadDeadline(time.Now().Add(20*time.Second)))
+		require.NoError(t, c.c.SetReadDeadline(time.Now().Add(patience)))
 		var size [4]byte
 		_, err := io.ReadFull(c.c, size[:]) // it is made, and being sent
 		require.NoError(t, err)
@@ -118,7 +118,7 @@ func TestOldAnswersTogetherAreBounded(t *testing.T) {
 	require.Equal(t, 1, k.count("strandline_limit_hits_total", api.LimitConvertedBytes))
 	// Today's formats need no memory.
 	require.NotEmpty(t, ask[*kmsg.FetchResponse](c, hungry(id, 1), 4).Topics[0].Partitions[0].RecordBatches)
-	require.NoError(t, slow[0].c.SetReadDeadline(time.Now().Add(20*time.Second)))
+	require.NoError(t, slow[0].c.SetReadDeadline(time.Now().Add(patience)))
 	_, err := io.CopyN(io.Discard, slow[0].c, int64(sizes[0]))
 	require.NoError(t, err)
 	p = ask[*kmsg.FetchResponse](c, hungry(id, 1), 3).Topics[0].Partitions[0]

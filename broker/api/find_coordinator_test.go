@@ -24,8 +24,8 @@ func pollUntil(t testing.TB, done func() bool) {
 	t.Helper()
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
-	for deadline := time.Now().Add(time.Minute); !done(); <-tick.C {
-		require.True(t, time.Now().Before(deadline), "the condition was not met within a minute")
+	for deadline := time.Now().Add(patience); !done(); <-tick.C {
+		require.True(t, time.Now().Before(deadline), "the condition was not met in time")
 	}
 }
 

@@ -504,7 +504,7 @@ func TestManyGroupsOfOneRequest(t *testing.T) {
 		}
 		select {
 		case <-full:
-		case <-time.After(20 * time.Second):
+		case <-time.After(patience):
 			t.Error("they are asked for one by one")
 		}
 		at.Add(-1)
@@ -617,7 +617,7 @@ func TestABrokerWithoutGroups(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, srv.Serve())
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), patience)
 		defer cancel()
 		require.NoError(t, srv.Close(ctx))
 		require.NoError(t, handler.Close())

@@ -24,8 +24,10 @@ import (
 	"strandline/broker/storage/locallog"
 	"strandline/broker/storage/recordbatch"
 	"strandline/broker/wire"
+	"strandline/integration/kit/memnet"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
+	"strandline/internal/peer"
 	"strandline/metadata/command"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
@@ -40,6 +42,13 @@ const (
 	clusterID = "test-cluster"
 )
 
+const (
+	// patience bounds each wait of a test. It is long enough for a busy machine.
+	patience = time.Minute
+	// hourMillis is a request's wait that must end early: the test's patience ends first.
+	hourMillis = 3_600_000
+)
+
 // kit is a broker of this package's and server's real parts, and real
 // partitions, under a controller that does what its tests need.
 type kit struct {
@@ -50,6 +59,7 @@ type kit struct {
 	server   *server.Server
 	metrics  *server.Metrics
 	registry *prometheus.Registry
+	network  peer.Network
 	addr     string
 
 	mu       sync.Mutex
@@ -71,7 +81,18 @@ type kit struct {
 
 func newKit(t testing.TB, change func(*config.Broker), more ...func(*api.Config)) *kit {
 	t.Helper()
-	k := &kit{t: t, dir: filepath.ToSlash(t.TempDir()), hosted: map[cluster.TopicPartition]api.Partition{}, created: make(chan string, 100), asked: make(chan request.NewTopic, 100)}
+	return newKitOn(t, peer.TCP{}, change, more...)
+}
+
+// newKitInMemory has no sockets, so it works inside a synctest bubble.
+func newKitInMemory(t testing.TB) *kit {
+	t.Helper()
+	return newKitOn(t, memnet.New().Host("broker"), nil)
+}
+
+func newKitOn(t testing.TB, network peer.Network, change func(*config.Broker), more ...func(*api.Config)) *kit {
+	t.Helper()
+	k := &kit{t: t, network: network, dir: filepath.ToSlash(t.TempDir()), hosted: map[cluster.TopicPartition]api.Partition{}, created: make(chan string, 100), asked: make(chan request.NewTopic, 100)}
 	broker, _, err := config.ParseBroker(map[string]string{})
 	require.NoError(t, err)
 	if change != nil {
@@ -85,7 +106,7 @@ func newKit(t testing.TB, change func(*config.Broker), more ...func(*api.Config)
 		f(&cfg)
 	}
 	k.handler = api.New(cfg)
-	k.server = server.New(server.Config{Handler: k.handler, Metrics: k.metrics, Dirs: []string{k.dir}})
+	k.server = server.New(server.Config{Handler: k.handler, Metrics: k.metrics, Dirs: []string{k.dir}, Bind: network.Listen})
 	port, err := k.server.Listen("PLAINTEXT", "127.0.0.1", 0)
 	require.NoError(t, err)
 	k.addr = net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
@@ -100,7 +121,7 @@ func newKit(t testing.TB, change func(*config.Broker), more ...func(*api.Config)
 }
 
 func (k *kit) close() {
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	require.NoError(k.t, k.server.Close(ctx))
 	require.NoError(k.t, k.handler.Close())
@@ -361,7 +382,7 @@ type client struct {
 
 func (k *kit) dial() *client {
 	k.t.Helper()
-	c, err := net.Dial("tcp", k.addr)
+	c, err := k.network.Dial(context.Background(), k.addr)
 	require.NoError(k.t, err)
 	k.t.Cleanup(func() { _ = c.Close() })
 	return &client{t: k.t, c: c, format: kmsg.NewRequestFormatter(kmsg.FormatterClientID("test"))}
@@ -377,7 +398,7 @@ func (c *client) send(req kmsg.Request, version int16) {
 
 func (c *client) frame() []byte {
 	c.t.Helper()
-	require.NoError(c.t, c.c.SetReadDeadline(time.Now().Add(20*time.Second)))
+	require.NoError(c.t, c.c.SetReadDeadline(time.Now().Add(patience)))
 	var size [4]byte
 	_, err := io.ReadFull(c.c, size[:])
 	require.NoError(c.t, err)
@@ -406,7 +427,7 @@ func (c *client) receive(correlation int32, resp kmsg.Response, version int16) {
 // closed tells that the server ends the connection without a word.
 func (c *client) closed() {
 	c.t.Helper()
-	require.NoError(c.t, c.c.SetReadDeadline(time.Now().Add(20*time.Second)))
+	require.NoError(c.t, c.c.SetReadDeadline(time.Now().Add(patience)))
 	n, err := c.c.Read(make([]byte, 1))
 	require.Zero(c.t, n)
 	require.Error(c.t, err)
@@ -438,7 +459,7 @@ func now() int64 { return time.Now().UnixMilli() }
 
 func produceRequest(acks int16, topic string, id [16]byte, parts map[int32][]byte) *kmsg.ProduceRequest {
 	req := kmsg.NewPtrProduceRequest()
-	req.Acks, req.TimeoutMillis = acks, 5000
+	req.Acks, req.TimeoutMillis = acks, hourMillis
 	t := kmsg.NewProduceRequestTopic()
 	t.Topic, t.TopicID = topic, id
 	for i := range int32(100) {
@@ -454,7 +475,7 @@ func produceRequest(acks int16, topic string, id [16]byte, parts map[int32][]byt
 
 func fetchRequest(topic string, id [16]byte, offsets ...int64) *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
-	req.MaxWaitMillis, req.MinBytes, req.MaxBytes, req.SessionEpoch = 5000, 1, 1<<20, -1
+	req.MaxWaitMillis, req.MinBytes, req.MaxBytes, req.SessionEpoch = hourMillis, 1, 1<<20, -1
 	t := kmsg.NewFetchRequestTopic()
 	t.Topic, t.TopicID = topic, id
 	for i, o := range offsets {

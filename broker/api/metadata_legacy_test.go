@@ -34,7 +34,7 @@ func TestCodeOfATopicThatIsBeingCreated(t *testing.T) {
 			require.ErrorIs(t, err, c.want)
 			for start := time.Now(); c.auto && c.allowed && err != nil; err = answer() {
 				require.ErrorIs(t, err, c.want)
-				require.Less(t, time.Since(start), time.Minute, "the topic is never created")
+				require.Less(t, time.Since(start), patience, "the topic is never created")
 			}
 		})
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -22,7 +23,7 @@ func TestProduceAndFetchInEveryVersion(t *testing.T) {
 	for version := int16(3); version <= 13; version++ {
 		offset := int64(version - 3)
 		req := kmsg.NewPtrProduceRequest()
-		req.Acks, req.TimeoutMillis = -1, 5000
+		req.Acks, req.TimeoutMillis = -1, hourMillis
 		for _, name := range []string{one, two} {
 			parts := map[int32][]byte{}
 			for p := range int32(3) {
@@ -194,29 +195,31 @@ func TestOldProduceClosesTheConnection(t *testing.T) {
 
 // Guards against FE-01: a fetch on an idle partition never answers.
 func TestFetchOnAnIdlePartition(t *testing.T) {
-	k := newKit(t, nil)
-	id := k.topic("t", 2)
-	c := k.dial()
-	start := time.Now()
-	fetch := fetchRequest("t", id, 0, 0)
-	fetch.MaxWaitMillis = 300
-	resp := ask[*kmsg.FetchResponse](c, fetch, 18)
-	require.InDelta(t, 300, time.Since(start).Milliseconds(), 250)
-	for _, p := range resp.Topics[0].Partitions {
-		require.Zero(t, p.ErrorCode)
-		require.Zero(t, p.HighWatermark)
-		require.Empty(t, p.RecordBatches)
-	}
-	fetch.MaxWaitMillis = 60000
-	fetch.MinBytes = int32(2 * len(batch(now(), "woken")))
-	c.send(fetch, 18)
-	producer := k.dial()
-	for range 2 {
-		ask[*kmsg.ProduceResponse](producer, produceRequest(-1, "t", id, map[int32][]byte{1: batch(now(), "woken")}), 13)
-	}
-	got := kmsg.NewPtrFetchResponse()
-	c.receive(2, got, 18)
-	require.Equal(t, []string{"woken", "woken"}, values(t, got.Topics[0].Partitions[1].RecordBatches), "not before min_bytes")
+	synctest.Test(t, func(t *testing.T) {
+		k := newKitInMemory(t)
+		id := k.topic("t", 2)
+		c := k.dial()
+		start := time.Now()
+		fetch := fetchRequest("t", id, 0, 0)
+		fetch.MaxWaitMillis = 300
+		resp := ask[*kmsg.FetchResponse](c, fetch, 18)
+		require.Equal(t, 300*time.Millisecond, time.Since(start))
+		for _, p := range resp.Topics[0].Partitions {
+			require.Zero(t, p.ErrorCode)
+			require.Zero(t, p.HighWatermark)
+			require.Empty(t, p.RecordBatches)
+		}
+		fetch.MaxWaitMillis = hourMillis
+		fetch.MinBytes = int32(2 * len(batch(now(), "woken")))
+		c.send(fetch, 18)
+		producer := k.dial()
+		for range 2 {
+			ask[*kmsg.ProduceResponse](producer, produceRequest(-1, "t", id, map[int32][]byte{1: batch(now(), "woken")}), 13)
+		}
+		got := kmsg.NewPtrFetchResponse()
+		c.receive(2, got, 18)
+		require.Equal(t, []string{"woken", "woken"}, values(t, got.Topics[0].Partitions[1].RecordBatches), "not before min_bytes")
+	})
 }
 
 // Guards against FE-03: a full fetch below the high watermark is empty, or starts
@@ -274,7 +277,6 @@ func TestFetchErrors(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			fetch := fetchRequest("t", id, 0)
-			fetch.MaxWaitMillis = 60000
 			test.change(fetch, &fetch.Topics[0].Partitions[0])
 			p := ask[*kmsg.FetchResponse](c, fetch, test.version).Topics[0].Partitions[0]
 			require.Equal(t, test.code, p.ErrorCode)
@@ -291,7 +293,7 @@ func TestFetchErrors(t *testing.T) {
 	fetch.IsolationLevel = 1
 	require.NotNil(t, ask[*kmsg.FetchResponse](c, fetch, 18).Topics[0].Partitions[0].AbortedTransactions)
 	fetch.Topics = nil
-	fetch.MaxWaitMillis, fetch.MinBytes = 60000, 1
+	fetch.MinBytes = 1
 	require.Empty(t, ask[*kmsg.FetchResponse](c, fetch, 18).Topics, "nothing to wait for")
 }
 
