@@ -9,10 +9,13 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
+
+	"strandline/integration/kit/memnet"
 )
 
 // passwords admits User:node. Every user's password is "secret".
@@ -33,10 +36,10 @@ func as(user, password string) Credentials {
 }
 
 // guarded starts a node that answers "node" with its id.
-func guarded(t *testing.T, self Identity, scope ListenerRoles, g Guard, creds Credentials, reverse bool) (*Mesh, Endpoint) {
-	l, err := TCP{}.Listen("127.0.0.1:0")
+func guarded(t *testing.T, network Network, self Identity, scope ListenerRoles, g Guard, creds Credentials, reverse bool) (*Mesh, Endpoint) {
+	l, err := network.Listen("127.0.0.1:0")
 	require.NoError(t, err)
-	m := New(TCP{}, self)
+	m := New(network, self)
 	t.Cleanup(func() { _ = m.Close() })
 	s := Security{Credentials: func(Endpoint) (Credentials, bool) { return creds, true }}
 	if reverse {
@@ -65,59 +68,68 @@ func TestOnlyNodePrincipalsAreServed(t *testing.T) {
 		"a node in the transition":    {both, as("node", "secret"), ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			_, to := guarded(t, Identity{Node: 1, ClusterID: "c"}, Controller, c.guard, Credentials{}, false)
-			m, _ := guarded(t, Identity{Node: 2}, Controller, Guard{}, c.creds, false)
-			_, err := Call[int](t.Context(), m, to, "node", 0)
-			if c.cause == "" {
-				require.NoError(t, err)
-				return
-			}
-			var dial *DialError
-			require.ErrorAs(t, err, &dial)
-			require.ErrorAs(t, err, new(*HandshakeError))
-			require.ErrorContains(t, err, c.cause)
-			require.Empty(t, dial.Found.ClusterID)
-			require.False(t, isHangUp(err), "a hang-up counts as the end of a process")
+			synctest.Test(t, func(t *testing.T) {
+				host := memnet.New().Host("host")
+				_, to := guarded(t, host, Identity{Node: 1, ClusterID: "c"}, Controller, c.guard, Credentials{}, false)
+				m, _ := guarded(t, host, Identity{Node: 2}, Controller, Guard{}, c.creds, false)
+				_, err := Call[int](t.Context(), m, to, "node", 0)
+				if c.cause == "" {
+					require.NoError(t, err)
+					return
+				}
+				var dial *DialError
+				require.ErrorAs(t, err, &dial)
+				require.ErrorAs(t, err, new(*HandshakeError))
+				require.ErrorContains(t, err, c.cause)
+				require.Empty(t, dial.Found.ClusterID)
+				require.False(t, isHangUp(err), "a hang-up counts as the end of a process")
+			})
 		})
 	}
 }
 
 func TestBrokenOffHandshakeIsNoHangUpOfALiveNode(t *testing.T) {
-	creds := Credentials{TLS: func(context.Context, net.Conn, string) (net.Conn, error) { return nil, io.EOF }}
-	m, _ := guarded(t, Identity{Node: 2}, Controller, Guard{}, creds, false)
-	_, live := guarded(t, Identity{Node: 1}, Controller, Guard{}, Credentials{}, false)
-	_, _, err := m.Open(t.Context(), live, callStream)
-	require.ErrorAs(t, err, new(*HandshakeError))
-	require.False(t, isHangUp(err))
+	synctest.Test(t, func(t *testing.T) {
+		host := memnet.New().Host("host")
+		creds := Credentials{TLS: func(context.Context, net.Conn, string) (net.Conn, error) { return nil, io.EOF }}
+		m, _ := guarded(t, host, Identity{Node: 2}, Controller, Guard{}, creds, false)
+		_, live := guarded(t, host, Identity{Node: 1}, Controller, Guard{}, Credentials{}, false)
+		_, _, err := m.Open(t.Context(), live, callStream)
+		require.ErrorAs(t, err, new(*HandshakeError))
+		require.False(t, isHangUp(err))
 
-	proxy, err := TCP{}.Listen("127.0.0.1:0")
-	require.NoError(t, err)
-	defer proxy.Close()
-	go func() {
-		for c, err := proxy.Accept(); err == nil; c, err = proxy.Accept() {
-			_ = c.Close()
-		}
-	}()
-	_, _, err = m.Open(t.Context(), Endpoint{Node: 1, Address: proxy.Addr().String()}, callStream)
-	require.True(t, isHangUp(err), "a proxy before a dead node: %v", err)
+		proxy, err := host.Listen("127.0.0.1:0")
+		require.NoError(t, err)
+		defer proxy.Close()
+		go func() {
+			for c, err := proxy.Accept(); err == nil; c, err = proxy.Accept() {
+				_ = c.Close()
+			}
+		}()
+		_, _, err = m.Open(t.Context(), Endpoint{Node: 1, Address: proxy.Addr().String()}, callStream)
+		require.True(t, isHangUp(err), "a proxy before a dead node: %v", err)
+	})
 }
 
 func TestControllerReachesABrokerWithoutCredentialsForIt(t *testing.T) {
-	controller, atController := guarded(t, Identity{Node: 1}, Controller, passwords, Credentials{}, false)
-	broker, atBroker := guarded(t, Identity{Node: 2}, Controller|InterBroker, passwords, as("node", "secret"), true)
-	_, err := Call[int](t.Context(), controller, atBroker, "node", 0)
-	require.ErrorAs(t, err, new(*HandshakeError))
-	_, err = Call[int](t.Context(), broker, atController, "node", 0)
-	require.NoError(t, err)
-	for range 3 {
-		c, found, err := controller.Open(t.Context(), atBroker, callStream)
+	synctest.Test(t, func(t *testing.T) {
+		host := memnet.New().Host("host")
+		controller, atController := guarded(t, host, Identity{Node: 1}, Controller, passwords, Credentials{}, false)
+		broker, atBroker := guarded(t, host, Identity{Node: 2}, Controller|InterBroker, passwords, as("node", "secret"), true)
+		_, err := Call[int](t.Context(), controller, atBroker, "node", 0)
+		require.ErrorAs(t, err, new(*HandshakeError))
+		_, err = Call[int](t.Context(), broker, atController, "node", 0)
 		require.NoError(t, err)
-		require.Equal(t, atBroker.Node, found.Node)
-		require.NoError(t, c.Close())
-	}
-	require.NoError(t, broker.Close())
-	_, _, err = controller.Open(t.Context(), atBroker, callStream)
-	require.ErrorIs(t, err, syscall.ECONNREFUSED, "the end of the process still shows")
+		for range 3 {
+			c, found, err := controller.Open(t.Context(), atBroker, callStream)
+			require.NoError(t, err)
+			require.Equal(t, atBroker.Node, found.Node)
+			require.NoError(t, c.Close())
+		}
+		require.NoError(t, broker.Close())
+		_, _, err = controller.Open(t.Context(), atBroker, callStream)
+		require.ErrorIs(t, err, syscall.ECONNREFUSED, "the end of the process still shows")
+	})
 }
 
 func TestOldestStrangerGivesWay(t *testing.T) {

@@ -6,9 +6,11 @@ import (
 	"net"
 	"net/netip"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
+	"strandline/integration/kit/memnet"
 	"strandline/internal/cluster"
 	"strandline/internal/peer"
 	"strandline/metadata/command"
@@ -27,10 +29,11 @@ func twoBrokers(t *testing.T, second *config.Broker) *Relay {
 	}
 	img, _, err := image.Empty().Apply(image.Position{Index: 1, Term: 1}, command.Command{Level: command.Level, ControllerEpoch: 1, TimeMs: 1, Records: records})
 	require.NoError(t, err)
-	socket, err := net.Listen("tcp", "127.0.0.1:0")
+	host := memnet.New().Host("host")
+	socket, err := host.Listen(":0")
 	require.NoError(t, err)
 	start := func(id cluster.BrokerID, b *config.Broker) (*peer.Mesh, *Relay) {
-		mesh := peer.New(peer.TCP{}, peer.Identity{Node: id})
+		mesh := peer.New(host, peer.Identity{Node: id})
 		t.Cleanup(func() { _ = mesh.Close() })
 		if b == nil {
 			return mesh, nil
@@ -58,29 +61,31 @@ func twoBrokers(t *testing.T, second *config.Broker) *Relay {
 }
 
 func TestDial(t *testing.T) {
-	logins := map[string]string{"CLIENT": config.SASLPlaintext}
-	for _, c := range []struct {
-		second                   *config.Broker
-		principal, address, want string
-	}{
-		{nil, "User:alice", "broker1.invalid:1", "1 CLIENT User:alice 192.0.2.1:7"},
-		{&config.Broker{SecurityProtocols: logins}, "User:alice", "broker2.invalid:1", "2 CLIENT User:alice 192.0.2.1:7"},
-		{&config.Broker{}, peer.Anonymous, "broker2.invalid:1", "2 CLIENT User:ANONYMOUS 192.0.2.1:7"},
-		{&config.Broker{SecurityProtocols: logins}, peer.Anonymous, "broker2.invalid:1", "broker 2: its listener CLIENT needs a login"},
-		{&config.Broker{}, "", "broker2.invalid:1", "no principal"},
-		{&config.Broker{Authorizer: true, ControllerListeners: []string{"CONTROLLER"}}, "User:alice", "broker2.invalid:1", "lets any program act as a node"},
-		{nil, "User:alice", "broker2.invalid:1", "broker 2 is starting, or needs an upgrade"},
-		{nil, "User:alice", "other.invalid:1", "no broker of this cluster"},
-	} {
-		client := Client{Principal: c.principal, Remote: netip.MustParseAddrPort("192.0.2.1:7"), Listener: "CLIENT"}
-		nc, err := twoBrokers(t, c.second).Dial(t.Context(), client, c.address)
-		if err != nil {
-			require.ErrorContains(t, err, c.want)
-			continue
+	synctest.Test(t, func(t *testing.T) {
+		logins := map[string]string{"CLIENT": config.SASLPlaintext}
+		for _, c := range []struct {
+			second                   *config.Broker
+			principal, address, want string
+		}{
+			{nil, "User:alice", "broker1.invalid:1", "1 CLIENT User:alice 192.0.2.1:7"},
+			{&config.Broker{SecurityProtocols: logins}, "User:alice", "broker2.invalid:1", "2 CLIENT User:alice 192.0.2.1:7"},
+			{&config.Broker{}, peer.Anonymous, "broker2.invalid:1", "2 CLIENT User:ANONYMOUS 192.0.2.1:7"},
+			{&config.Broker{SecurityProtocols: logins}, peer.Anonymous, "broker2.invalid:1", "broker 2: its listener CLIENT needs a login"},
+			{&config.Broker{}, "", "broker2.invalid:1", "no principal"},
+			{&config.Broker{Authorizer: true, ControllerListeners: []string{"CONTROLLER"}}, "User:alice", "broker2.invalid:1", "lets any program act as a node"},
+			{nil, "User:alice", "broker2.invalid:1", "broker 2 is starting, or needs an upgrade"},
+			{nil, "User:alice", "other.invalid:1", "no broker of this cluster"},
+		} {
+			client := Client{Principal: c.principal, Remote: netip.MustParseAddrPort("192.0.2.1:7"), Listener: "CLIENT"}
+			nc, err := twoBrokers(t, c.second).Dial(t.Context(), client, c.address)
+			if err != nil {
+				require.ErrorContains(t, err, c.want)
+				continue
+			}
+			answer, err := io.ReadAll(nc)
+			require.NoError(t, err)
+			require.Equal(t, c.want+"\n", string(answer))
+			require.NoError(t, nc.Close())
 		}
-		answer, err := io.ReadAll(nc)
-		require.NoError(t, err)
-		require.Equal(t, c.want+"\n", string(answer))
-		require.NoError(t, nc.Close())
-	}
+	})
 }

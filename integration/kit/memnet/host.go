@@ -6,8 +6,6 @@ import (
 	"strconv"
 	"syscall"
 	"time"
-
-	"strandline/internal/peer"
 )
 
 const (
@@ -29,8 +27,6 @@ type Host struct {
 	writes    int
 	dialled   signal // wakes accepts
 }
-
-var _ peer.Network = (*Host)(nil)
 
 // Kill ends the process. Its peers get what it had written and then ECONNRESET, and
 // new connections are refused.
