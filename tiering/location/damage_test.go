@@ -20,25 +20,27 @@ func overwrite(t *testing.T, store objstore.Store, key, content string) {
 }
 
 func TestRemedyForADamagedOwnerWorks(t *testing.T) {
-	store := mem.New()
-	first := NewOwnership(OwnershipConfig{Store: store, ClusterID: "ours"})
-	before, err := first.Check(t.Context())
-	require.NoError(t, err)
-	overwrite(t, store, first.OwnerKey(), "")
+	synctest.Test(t, func(t *testing.T) {
+		store := mem.New()
+		first := NewOwnership(OwnershipConfig{Store: store, ClusterID: "ours"})
+		before, err := first.Check(t.Context())
+		require.NoError(t, err)
+		overwrite(t, store, first.OwnerKey(), "")
 
-	_, _, err = NewOwnership(OwnershipConfig{Store: store}).PeekOwner(t.Context(), time.Minute)
-	require.ErrorIs(t, err, manifest.ErrCorrupt)
-	require.Contains(t, objstore.Remedy(err), "folder beside owner/")
+		_, _, err = NewOwnership(OwnershipConfig{Store: store}).PeekOwner(t.Context(), time.Minute)
+		require.ErrorIs(t, err, manifest.ErrCorrupt)
+		require.Contains(t, objstore.Remedy(err), "folder beside owner/")
 
-	o := NewOwnership(OwnershipConfig{Store: store, ClusterID: "ours", Expected: func() string { return before.Location }})
-	_, err = o.Check(t.Context())
-	require.ErrorIs(t, err, manifest.ErrCorrupt)
-	_, content, found := strings.Cut(objstore.Remedy(err), "overwrite it with ")
-	require.True(t, found)
-	overwrite(t, store, first.OwnerKey(), content)
-	layout, err := o.Check(t.Context())
-	require.NoError(t, err)
-	require.Equal(t, before, layout)
+		o := NewOwnership(OwnershipConfig{Store: store, ClusterID: "ours", Expected: func() string { return before.Location }})
+		_, err = o.Check(t.Context())
+		require.ErrorIs(t, err, manifest.ErrCorrupt)
+		_, content, found := strings.Cut(objstore.Remedy(err), "overwrite it with ")
+		require.True(t, found)
+		overwrite(t, store, first.OwnerKey(), content)
+		layout, err := o.Check(t.Context())
+		require.NoError(t, err)
+		require.Equal(t, before, layout)
+	})
 }
 
 func TestRemedyForADamagedClaimWorks(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"slices"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
@@ -83,40 +84,46 @@ func requireRefusal(t *testing.T, err error, text string) {
 }
 
 func TestAnotherStoreNeedsACompleteCopy(t *testing.T) {
-	ctx, files, moved := t.Context(), newFiles(), newBucket("new")
-	require.NoError(t, newGate(t, files, newBucket("old")).Verify(ctx))
+	synctest.Test(t, func(t *testing.T) {
+		ctx, files, moved := t.Context(), newFiles(), newBucket("new")
+		require.NoError(t, newGate(t, files, newBucket("old")).Verify(ctx))
 
-	g := newGate(t, files, moved)
-	requireRefusal(t, g.Verify(ctx), "strandline tier move s3://b/old s3://b/new")
-	require.NoError(t, g.ownership.PutOwner(ctx, Owner{LocationID: "loc", Generation: 1}))
-	requireRefusal(t, g.Verify(ctx), "1 of 1 live remote segments are missing")
-	overwrite(t, moved, segmentKey("new"), "ab")
-	requireRefusal(t, g.Verify(ctx), "wrong size")
-	overwrite(t, moved, segmentKey("new"), "abc")
-	require.NoError(t, g.Verify(ctx))
+		g := newGate(t, files, moved)
+		requireRefusal(t, g.Verify(ctx), "strandline tier move s3://b/old s3://b/new")
+		require.NoError(t, g.ownership.PutOwner(ctx, Owner{LocationID: "loc", Generation: 1}))
+		requireRefusal(t, g.Verify(ctx), "1 of 1 live remote segments are missing")
+		overwrite(t, moved, segmentKey("new"), "ab")
+		requireRefusal(t, g.Verify(ctx), "wrong size")
+		overwrite(t, moved, segmentKey("new"), "abc")
+		require.NoError(t, g.Verify(ctx))
 
-	requireRefusal(t, newGate(t, files, newBucket("old")).Verify(ctx), "set it to s3://b/new again")
+		requireRefusal(t, newGate(t, files, newBucket("old")).Verify(ctx), "set it to s3://b/new again")
+	})
 }
 
 func TestALossIsAcceptedForOneStart(t *testing.T) {
-	ctx, files := t.Context(), newFiles()
-	require.NoError(t, newGate(t, files, newBucket("old")).Verify(ctx))
-	g := newGate(t, files, newBucket("new"))
-	require.NoError(t, g.ownership.PutOwner(ctx, Owner{LocationID: "loc", Generation: 1}))
-	requireRefusal(t, g.Verify(ctx), "run: touch /accept-data-loss")
-	require.NoError(t, disk.WriteFileAtomic(files.FS, "/accept-data-loss", nil))
-	require.NoError(t, g.Verify(ctx))
-	require.NoError(t, files.RemoveAcceptLossFile())
-	require.False(t, files.AcceptsLoss())
+	synctest.Test(t, func(t *testing.T) {
+		ctx, files := t.Context(), newFiles()
+		require.NoError(t, newGate(t, files, newBucket("old")).Verify(ctx))
+		g := newGate(t, files, newBucket("new"))
+		require.NoError(t, g.ownership.PutOwner(ctx, Owner{LocationID: "loc", Generation: 1}))
+		requireRefusal(t, g.Verify(ctx), "run: touch /accept-data-loss")
+		require.NoError(t, disk.WriteFileAtomic(files.FS, "/accept-data-loss", nil))
+		require.NoError(t, g.Verify(ctx))
+		require.NoError(t, files.RemoveAcceptLossFile())
+		require.False(t, files.AcceptsLoss())
+	})
 }
 
 func TestDamagedStoreRecordNamesItsRemedy(t *testing.T) {
-	files := newFiles()
-	g := newGate(t, files, newBucket("old"))
-	require.NoError(t, disk.WriteFileAtomic(files.FS, "/"+storeAddressFileName, nil))
-	requireRefusal(t, g.Verify(t.Context()), "run: rm /"+storeAddressFileName)
-	require.NoError(t, files.FS.Remove("/"+storeAddressFileName))
-	require.NoError(t, g.Verify(t.Context()))
+	synctest.Test(t, func(t *testing.T) {
+		files := newFiles()
+		g := newGate(t, files, newBucket("old"))
+		require.NoError(t, disk.WriteFileAtomic(files.FS, "/"+storeAddressFileName, nil))
+		requireRefusal(t, g.Verify(t.Context()), "run: rm /"+storeAddressFileName)
+		require.NoError(t, files.FS.Remove("/"+storeAddressFileName))
+		require.NoError(t, g.Verify(t.Context()))
+	})
 }
 
 func TestMirrorsOfTheClaimRecord(t *testing.T) {

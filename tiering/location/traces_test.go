@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"regexp"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
@@ -25,35 +26,37 @@ func putSegment(t *testing.T, store objstore.Store, location string) {
 }
 
 func TestRemedyForALostOwnerLeadsToATakeover(t *testing.T) {
-	for _, damaged := range []bool{false, true} {
-		for want, snapshot := range map[Owner]Owner{
-			{Format: 1, ClusterID: "old", LocationID: "loc", Generation: 2}:          {ClusterID: "old", Generation: 2},
-			{Format: 1, ClusterID: unknownCluster, LocationID: "loc", Generation: 1}: {},
-		} {
-			store := mem.New()
-			for i := range searchKeysPerListing + 1 {
-				overwrite(t, store, store.Location().Key("images", fmt.Sprint(i)), "x")
-			}
-			putSegment(t, store, "loc")
-			o := NewOwnership(OwnershipConfig{Store: store, ClusterID: "new", LastWriter: snapshotOf(snapshot)})
-			key := o.ownerKey(want.Generation)
-			if damaged {
-				overwrite(t, store, key, "x")
-			}
-			_, err := o.Check(t.Context())
-			require.ErrorContains(t, err, key)
-			require.ErrorContains(t, err, "strandline tier recover")
-			require.Equal(t, err, o.ForeignOwnerError())
+	synctest.Test(t, func(t *testing.T) {
+		for _, damaged := range []bool{false, true} {
+			for want, snapshot := range map[Owner]Owner{
+				{Format: 1, ClusterID: "old", LocationID: "loc", Generation: 2}:          {ClusterID: "old", Generation: 2},
+				{Format: 1, ClusterID: unknownCluster, LocationID: "loc", Generation: 1}: {},
+			} {
+				store := mem.New()
+				for i := range searchKeysPerListing + 1 {
+					overwrite(t, store, store.Location().Key("images", fmt.Sprint(i)), "x")
+				}
+				putSegment(t, store, "loc")
+				o := NewOwnership(OwnershipConfig{Store: store, ClusterID: "new", LastWriter: snapshotOf(snapshot)})
+				key := o.ownerKey(want.Generation)
+				if damaged {
+					overwrite(t, store, key, "x")
+				}
+				_, err := o.Check(t.Context())
+				require.ErrorContains(t, err, key)
+				require.ErrorContains(t, err, "strandline tier recover")
+				require.Equal(t, err, o.ForeignOwnerError())
 
-			overwrite(t, store, key, regexp.MustCompile(`{.*}`).FindString(err.Error()))
-			owner, _, err := o.PeekOwner(t.Context(), ownerReadTimeout)
-			require.NoError(t, err)
-			require.Equal(t, want, owner)
-			require.NoError(t, o.TakeOver(t.Context(), owner, nil))
-			require.NoError(t, o.ForeignOwnerError())
-			require.Equal(t, want.Generation+1, o.Generation())
+				overwrite(t, store, key, regexp.MustCompile(`{.*}`).FindString(err.Error()))
+				owner, _, err := o.PeekOwner(t.Context(), ownerReadTimeout)
+				require.NoError(t, err)
+				require.Equal(t, want, owner)
+				require.NoError(t, o.TakeOver(t.Context(), owner, nil))
+				require.NoError(t, o.ForeignOwnerError())
+				require.Equal(t, want.Generation+1, o.Generation())
+			}
 		}
-	}
+	})
 }
 
 func TestOwnDataWithoutAnOwnerIsClaimedAgain(t *testing.T) {

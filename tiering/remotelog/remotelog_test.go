@@ -239,24 +239,26 @@ func TestReadsEqualTheLocalLog(t *testing.T) {
 		{1, 500_000, 1 << 20, 1 << 20},  // and ones that it cannot
 	} {
 		t.Run(fmt.Sprint(c), func(t *testing.T) {
-			w := newWorld(t, c.cache)
-			r := w.replica(0, 2, c.batches, c.valueBytes)
-			require.True(t, bytes.Equal(local(r, 0), w.readAll(r, 0, c.maxBytes)))
-			rng := rand.New(rand.NewPCG(1, 2))
-			end, _ := w.log.RemoteEndOffset(r.TP)
-			for range 5 {
-				o := cluster.Offset(rng.Int64N(int64(end)))
-				s, err := w.read(r, o, c.maxBytes)
-				require.NoError(t, err)
-				got := contents(t, s)
-				require.NotEmpty(t, got)
-				require.True(t, bytes.HasPrefix(local(r, o), got))
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t, c.cache)
+				r := w.replica(0, 2, c.batches, c.valueBytes)
+				require.True(t, bytes.Equal(local(r, 0), w.readAll(r, 0, c.maxBytes)))
+				rng := rand.New(rand.NewPCG(1, 2))
+				end, _ := w.log.RemoteEndOffset(r.TP)
+				for range 5 {
+					o := cluster.Offset(rng.Int64N(int64(end)))
+					s, err := w.read(r, o, c.maxBytes)
+					require.NoError(t, err)
+					got := contents(t, s)
+					require.NotEmpty(t, got)
+					require.True(t, bytes.HasPrefix(local(r, o), got))
+					require.LessOrEqual(t, w.cache.Stats().Bytes, c.cache)
+				}
+				w.close() // reading ahead is over
 				require.LessOrEqual(t, w.cache.Stats().Bytes, c.cache)
-			}
-			w.close() // reading ahead is over
-			require.LessOrEqual(t, w.cache.Stats().Bytes, c.cache)
-			require.Zero(t, w.cache.Stats().PinnedBytes)
-			require.Zero(t, w.cache.Stats().MemoryBytes)
+				require.Zero(t, w.cache.Stats().PinnedBytes)
+				require.Zero(t, w.cache.Stats().MemoryBytes)
+			})
 		})
 	}
 }
@@ -305,101 +307,107 @@ func TestLimitsOfARead(t *testing.T) {
 // One record from the middle of a large segment costs two GETs at most, the
 // second one over at most two chunks.
 func TestColdReadCostsTwoGets(t *testing.T) {
-	w := newWorld(t, 16<<20)
-	r := w.replica(0, 2, 120, 20_000) // some 6 MB a segment
-	end, _ := w.log.RemoteEndOffset(r.TP)
-	rng := rand.New(rand.NewPCG(5, 6))
-	for range 8 {
-		w.wipe()
-		var largest int64
-		w.store.before = func(key string, off, n int64) error {
-			largest = max(largest, n)
-			return nil
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 16<<20)
+		r := w.replica(0, 2, 120, 20_000) // some 6 MB a segment
+		end, _ := w.log.RemoteEndOffset(r.TP)
+		rng := rand.New(rand.NewPCG(5, 6))
+		for range 8 {
+			w.wipe()
+			var largest int64
+			w.store.before = func(key string, off, n int64) error {
+				largest = max(largest, n)
+				return nil
+			}
+			o := cluster.Offset(rng.Int64N(int64(end)))
+			s, err := w.read(r, o, 1<<20)
+			require.NoError(t, err)
+			require.True(t, bytes.HasPrefix(local(r, o), contents(t, s)))
+			require.LessOrEqual(t, w.store.gets.Load(), int64(2))
+			require.LessOrEqual(t, largest, int64(2*segmentobject.ChunkBytes))
+			_, err = w.read(r, o, 10)
+			require.NoError(t, err)
+			require.LessOrEqual(t, w.store.gets.Load(), int64(2), "warm")
 		}
-		o := cluster.Offset(rng.Int64N(int64(end)))
-		s, err := w.read(r, o, 1<<20)
-		require.NoError(t, err)
-		require.True(t, bytes.HasPrefix(local(r, o), contents(t, s)))
-		require.LessOrEqual(t, w.store.gets.Load(), int64(2))
-		require.LessOrEqual(t, largest, int64(2*segmentobject.ChunkBytes))
-		_, err = w.read(r, o, 10)
-		require.NoError(t, err)
-		require.LessOrEqual(t, w.store.gets.Load(), int64(2), "warm")
-	}
+	})
 }
 
 // TI-05: a lookup by time touches one index and one range, or nothing.
 func TestTimestampLookups(t *testing.T) {
-	w := newWorld(t, 16<<20)
-	r := w.replica(0, 60, 8, 60)
-	w.wipe()
-	_, ok, err := w.log.OffsetForTimestamp(context.Background(), r.TP, time.Now().Add(time.Hour).UnixMilli(), 0)
-	require.NoError(t, err)
-	require.False(t, ok)
-	require.Zero(t, w.store.gets.Load())
-
-	type record struct {
-		offset cluster.Offset
-		ts     int64
-		epoch  cluster.LeaderEpoch
-	}
-	var records []record
-	for _, b := range r.Batches() {
-		d := newDecoder()
-		for rec, err := range d.Records(b.Batch) {
-			require.NoError(t, err)
-			records = append(records, record{rec.Offset, rec.Timestamp, b.PartitionLeaderEpoch()})
-		}
-	}
-	rng := rand.New(rand.NewPCG(3, 3))
-	for i := range 300 {
-		if i%10 == 0 {
-			w.wipe()
-		}
-		before := w.store.gets.Load()
-		probe := records[rng.IntN(len(records))]
-		ts, from := probe.ts+rng.Int64N(3)-1, cluster.Offset(0)
-		if i%3 == 0 {
-			from = records[rng.IntN(len(records))].offset
-		}
-		want := slices.IndexFunc(records, func(r record) bool { return r.ts >= ts && r.offset >= from })
-		got, ok, err := w.log.OffsetForTimestamp(context.Background(), r.TP, ts, from)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 16<<20)
+		r := w.replica(0, 60, 8, 60)
+		w.wipe()
+		_, ok, err := w.log.OffsetForTimestamp(context.Background(), r.TP, time.Now().Add(time.Hour).UnixMilli(), 0)
 		require.NoError(t, err)
-		require.Equal(t, want >= 0, ok)
-		if ok {
-			require.Equal(t, records[want], record{got.Offset, got.Timestamp, got.LeaderEpoch})
+		require.False(t, ok)
+		require.Zero(t, w.store.gets.Load())
+
+		type record struct {
+			offset cluster.Offset
+			ts     int64
+			epoch  cluster.LeaderEpoch
 		}
-		if from == 0 {
-			require.LessOrEqual(t, w.store.gets.Load()-before, int64(2))
+		var records []record
+		for _, b := range r.Batches() {
+			d := newDecoder()
+			for rec, err := range d.Records(b.Batch) {
+				require.NoError(t, err)
+				records = append(records, record{rec.Offset, rec.Timestamp, b.PartitionLeaderEpoch()})
+			}
 		}
-	}
+		rng := rand.New(rand.NewPCG(3, 3))
+		for i := range 300 {
+			if i%10 == 0 {
+				w.wipe()
+			}
+			before := w.store.gets.Load()
+			probe := records[rng.IntN(len(records))]
+			ts, from := probe.ts+rng.Int64N(3)-1, cluster.Offset(0)
+			if i%3 == 0 {
+				from = records[rng.IntN(len(records))].offset
+			}
+			want := slices.IndexFunc(records, func(r record) bool { return r.ts >= ts && r.offset >= from })
+			got, ok, err := w.log.OffsetForTimestamp(context.Background(), r.TP, ts, from)
+			require.NoError(t, err)
+			require.Equal(t, want >= 0, ok)
+			if ok {
+				require.Equal(t, records[want], record{got.Offset, got.Timestamp, got.LeaderEpoch})
+			}
+			if from == 0 {
+				require.LessOrEqual(t, w.store.gets.Load()-before, int64(2))
+			}
+		}
+	})
 }
 
 // TI-09: looking for aborted transactions does not walk later segments.
 func TestAbortedLookups(t *testing.T) {
-	w := newWorld(t, 16<<20)
-	r := tiertest.NewReplica(w.fs, w.catalog, "orders", 0)
-	for range 30 {
-		r.AddSegment(4, 50)
-	}
-	segments := r.Segments()
-	long := producerstate.AbortedTxn{ProducerID: 1, First: segments[1].Base + 1, Last: segments[3].Base + 1, LastStableOffset: segments[3].Base + 2}
-	short := producerstate.AbortedTxn{ProducerID: 2, First: segments[2].Base, Last: segments[2].Base + 2, LastStableOffset: segments[2].Base + 3}
-	r.Aborted = []producerstate.AbortedTxn{long, short}
-	w.tier(r)
-	w.wipe()
-	aborted := func(from, to cluster.Offset) []producerstate.AbortedTxn {
-		s, err := w.log.Read(t.Context(), r.TP, partition.RemoteRead{Offset: from, Bound: to, MaxBytes: 1 << 20, Committed: true})
-		require.NoError(t, err)
-		require.NotEmpty(t, contents(t, s))
-		return s.Aborted
-	}
-	require.Empty(t, aborted(0, segments[0].Next))
-	require.EqualValues(t, 1, w.store.gets.Load(), "the index comes with the batches")
-	require.ElementsMatch(t, []producerstate.AbortedTxn{long, short}, aborted(segments[2].Base, segments[2].Next), "the marker is in a later segment")
-	require.EqualValues(t, 2, w.store.gets.Load())
-	require.Equal(t, []producerstate.AbortedTxn{long}, aborted(segments[1].Base, noBound), "only those of the batches returned")
-	require.Empty(t, aborted(segments[5].Base, noBound))
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 16<<20)
+		r := tiertest.NewReplica(w.fs, w.catalog, "orders", 0)
+		for range 30 {
+			r.AddSegment(4, 50)
+		}
+		segments := r.Segments()
+		long := producerstate.AbortedTxn{ProducerID: 1, First: segments[1].Base + 1, Last: segments[3].Base + 1, LastStableOffset: segments[3].Base + 2}
+		short := producerstate.AbortedTxn{ProducerID: 2, First: segments[2].Base, Last: segments[2].Base + 2, LastStableOffset: segments[2].Base + 3}
+		r.Aborted = []producerstate.AbortedTxn{long, short}
+		w.tier(r)
+		w.wipe()
+		aborted := func(from, to cluster.Offset) []producerstate.AbortedTxn {
+			s, err := w.log.Read(t.Context(), r.TP, partition.RemoteRead{Offset: from, Bound: to, MaxBytes: 1 << 20, Committed: true})
+			require.NoError(t, err)
+			require.NotEmpty(t, contents(t, s))
+			return s.Aborted
+		}
+		require.Empty(t, aborted(0, segments[0].Next))
+		require.EqualValues(t, 1, w.store.gets.Load(), "the index comes with the batches")
+		require.ElementsMatch(t, []producerstate.AbortedTxn{long, short}, aborted(segments[2].Base, segments[2].Next), "the marker is in a later segment")
+		require.EqualValues(t, 2, w.store.gets.Load())
+		require.Equal(t, []producerstate.AbortedTxn{long}, aborted(segments[1].Base, noBound), "only those of the batches returned")
+		require.Empty(t, aborted(segments[5].Base, noBound))
+	})
 }
 
 func TestEpochsAndState(t *testing.T) {
@@ -498,21 +506,23 @@ func TestSequentialReadersReadAhead(t *testing.T) {
 }
 
 func TestManyReadersInASmallCache(t *testing.T) {
-	w := newWorld(t, 16<<20)
-	var replicas []*tiertest.Replica
-	for i := range 8 {
-		replicas = append(replicas, w.replica(int32(i), 2, 25, 20_000))
-	}
-	var readers sync.WaitGroup
-	for _, r := range replicas {
-		readers.Go(func() {
-			if !bytes.Equal(local(r, 0), w.readAll(r, 0, 1<<20)) {
-				t.Errorf("partition %d differs", r.TP.Partition)
-			}
-		})
-	}
-	readers.Wait()
-	require.LessOrEqual(t, w.cache.Stats().Bytes, int64(16<<20))
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 16<<20)
+		var replicas []*tiertest.Replica
+		for i := range 8 {
+			replicas = append(replicas, w.replica(int32(i), 2, 25, 20_000))
+		}
+		var readers sync.WaitGroup
+		for _, r := range replicas {
+			readers.Go(func() {
+				if !bytes.Equal(local(r, 0), w.readAll(r, 0, 1<<20)) {
+					t.Errorf("partition %d differs", r.TP.Partition)
+				}
+			})
+		}
+		readers.Wait()
+		require.LessOrEqual(t, w.cache.Stats().Bytes, int64(16<<20))
+	})
 }
 
 // TI-29, and R1: bytes that are wrong are never served.
@@ -660,74 +670,78 @@ func testDamagedCacheIsFetchedAgain(t *testing.T) {
 
 // R5: a segment that was replaced or has expired while it was read.
 func TestObjectThatIsGone(t *testing.T) {
-	var lines logLines
-	w := newWorld(t, 16<<20, lines.attach)
-	r := w.replica(0, 2, 5, 100)
-	caught := 0
-	w.close()
-	w.cfg.CatchUp = func(ctx context.Context) error {
-		caught++
-		if caught == 1 {
-			_, err := r.AdvanceLogStart(ctx, r.Segments()[1].Base)
-			return err
+	synctest.Test(t, func(t *testing.T) {
+		var lines logLines
+		w := newWorld(t, 16<<20, lines.attach)
+		r := w.replica(0, 2, 5, 100)
+		caught := 0
+		w.close()
+		w.cfg.CatchUp = func(ctx context.Context) error {
+			caught++
+			if caught == 1 {
+				_, err := r.AdvanceLogStart(ctx, r.Segments()[1].Base)
+				return err
+			}
+			return nil
 		}
-		return nil
-	}
-	w.open(16 << 20)
-	for _, s := range w.live(r) {
-		require.NoError(t, w.store.Delete(context.Background(), s.Key))
-	}
-	_, err := w.read(r, 0, 100)
-	require.ErrorIs(t, err, partition.ErrOffsetOutOfRange, "it has expired meanwhile")
-	require.Equal(t, 1, caught)
+		w.open(16 << 20)
+		for _, s := range w.live(r) {
+			require.NoError(t, w.store.Delete(context.Background(), s.Key))
+		}
+		_, err := w.read(r, 0, 100)
+		require.ErrorIs(t, err, partition.ErrOffsetOutOfRange, "it has expired meanwhile")
+		require.Equal(t, 1, caught)
 
-	_, err = w.read(r, r.Segments()[1].Base, 100)
-	require.ErrorIs(t, err, partition.ErrRemote)
-	require.ErrorIs(t, err, remotelog.ErrMissingObject)
-	require.ErrorContains(t, err, w.live(r)[0].Key)
-	require.Equal(t, 2, caught)
-	lines.requireOne(t, w, w.live(r)[0])
-	_, err = r.AdvanceLogStart(context.Background(), w.live(r)[0].End)
-	require.NoError(t, err)
-	require.Empty(t, w.log.BadObjects(), "what is not live is no concern")
+		_, err = w.read(r, r.Segments()[1].Base, 100)
+		require.ErrorIs(t, err, partition.ErrRemote)
+		require.ErrorIs(t, err, remotelog.ErrMissingObject)
+		require.ErrorContains(t, err, w.live(r)[0].Key)
+		require.Equal(t, 2, caught)
+		lines.requireOne(t, w, w.live(r)[0])
+		_, err = r.AdvanceLogStart(context.Background(), w.live(r)[0].End)
+		require.NoError(t, err)
+		require.Empty(t, w.log.BadObjects(), "what is not live is no concern")
+	})
 }
 
 // R5: a store that does not find an object once is asked again, after the catalog
 // has caught up, before the object is left alone.
 func TestObjectThatIsNotFoundOnce(t *testing.T) {
-	notFound := func(key string) error {
-		return &objstore.Error{Op: objstore.VerbGet, Key: key, Class: objstore.ErrNotFound}
-	}
-	var lines logLines
-	w := newWorld(t, 16<<20, lines.attach)
-	r := w.replica(0, 1, 5, 100)
-	var order []string
-	w.close()
-	w.cfg.CatchUp = func(context.Context) error { order = append(order, "catch up"); return nil }
-	w.open(16 << 20)
-	w.store.before = func(key string, _, _ int64) error {
-		order = append(order, "get")
-		if len(order) == 1 {
-			return notFound(key)
+	synctest.Test(t, func(t *testing.T) {
+		notFound := func(key string) error {
+			return &objstore.Error{Op: objstore.VerbGet, Key: key, Class: objstore.ErrNotFound}
 		}
-		return nil
-	}
-	slice, err := w.read(r, 0, 100)
-	require.NoError(t, err)
-	require.NotEmpty(t, slice)
-	require.Equal(t, []string{"get", "catch up", "get"}, order[:3])
-	require.Zero(t, w.log.BadObjectsTotal())
-	require.Empty(t, w.log.BadObjects())
+		var lines logLines
+		w := newWorld(t, 16<<20, lines.attach)
+		r := w.replica(0, 1, 5, 100)
+		var order []string
+		w.close()
+		w.cfg.CatchUp = func(context.Context) error { order = append(order, "catch up"); return nil }
+		w.open(16 << 20)
+		w.store.before = func(key string, _, _ int64) error {
+			order = append(order, "get")
+			if len(order) == 1 {
+				return notFound(key)
+			}
+			return nil
+		}
+		slice, err := w.read(r, 0, 100)
+		require.NoError(t, err)
+		require.NotEmpty(t, slice)
+		require.Equal(t, []string{"get", "catch up", "get"}, order[:3])
+		require.Zero(t, w.log.BadObjectsTotal())
+		require.Empty(t, w.log.BadObjects())
 
-	// One that stays missing is asked for twice, and then left alone.
-	w.wipe()
-	w.store.before = func(key string, _, _ int64) error { return notFound(key) }
-	for range 3 {
-		_, err = w.read(r, 0, 100)
-		require.ErrorIs(t, err, remotelog.ErrMissingObject)
-	}
-	require.EqualValues(t, 2, w.store.gets.Load())
-	lines.requireOne(t, w, w.live(r)[0])
+		// One that stays missing is asked for twice, and then left alone.
+		w.wipe()
+		w.store.before = func(key string, _, _ int64) error { return notFound(key) }
+		for range 3 {
+			_, err = w.read(r, 0, 100)
+			require.ErrorIs(t, err, remotelog.ErrMissingObject)
+		}
+		require.EqualValues(t, 2, w.store.gets.Load())
+		lines.requireOne(t, w, w.live(r)[0])
+	})
 }
 
 func (w *world) live(r *tiertest.Replica) (out []catalog.Segment) {
@@ -739,53 +753,59 @@ func (w *world) live(r *tiertest.Replica) (out []catalog.Segment) {
 }
 
 func TestStoreThatIsAway(t *testing.T) {
-	w := newWorld(t, 16<<20)
-	r := w.replica(0, 1, 5, 100)
-	away := &objstore.Error{Op: objstore.VerbGet, Class: objstore.ErrUnavailable}
-	w.store.before = func(string, int64, int64) error { return away }
-	_, err := w.read(r, 0, 100)
-	require.ErrorIs(t, err, partition.ErrRemote)
-	require.ErrorIs(t, err, objstore.ErrUnavailable)
-	require.Zero(t, w.log.BadObjectsTotal())
-	w.store.before = nil
-	require.True(t, bytes.Equal(local(r, 0), w.readAll(r, 0, 1<<20)), "at once")
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 16<<20)
+		r := w.replica(0, 1, 5, 100)
+		away := &objstore.Error{Op: objstore.VerbGet, Class: objstore.ErrUnavailable}
+		w.store.before = func(string, int64, int64) error { return away }
+		_, err := w.read(r, 0, 100)
+		require.ErrorIs(t, err, partition.ErrRemote)
+		require.ErrorIs(t, err, objstore.ErrUnavailable)
+		require.Zero(t, w.log.BadObjectsTotal())
+		w.store.before = nil
+		require.True(t, bytes.Equal(local(r, 0), w.readAll(r, 0, 1<<20)), "at once")
+	})
 }
 
 func TestAnotherLocation(t *testing.T) {
-	location, known := "elsewhere", false
-	w := newWorld(t, 16<<20, func(c *remotelog.Config) {
-		c.Location = func() (string, bool) { return location, known }
+	synctest.Test(t, func(t *testing.T) {
+		location, known := "elsewhere", false
+		w := newWorld(t, 16<<20, func(c *remotelog.Config) {
+			c.Location = func() (string, bool) { return location, known }
+		})
+		r := w.replica(0, 1, 5, 100)
+		_, err := w.read(r, 0, 100)
+		require.NoError(t, err, "not known yet")
+		known = true
+		_, err = w.read(r, 0, 100)
+		require.ErrorIs(t, err, remotelog.ErrOtherLocation)
+		location = "here"
+		_, err = w.read(r, 0, 100)
+		require.NoError(t, err)
 	})
-	r := w.replica(0, 1, 5, 100)
-	_, err := w.read(r, 0, 100)
-	require.NoError(t, err, "not known yet")
-	known = true
-	_, err = w.read(r, 0, 100)
-	require.ErrorIs(t, err, remotelog.ErrOtherLocation)
-	location = "here"
-	_, err = w.read(r, 0, 100)
-	require.NoError(t, err)
 }
 
 // A cache disk that fails makes reads slower, not impossible.
 func TestCacheDiskThatFails(t *testing.T) {
-	inner := disktest.NewCrash(1)
-	var broken atomic.Bool
-	faulty := disktest.NewFault(inner, func(op disktest.Op) error {
-		if broken.Load() && strings.HasPrefix(op.Name, cacheDir) && op.Kind != disktest.OpClose {
-			return errors.New("no such luck")
-		}
-		return nil
+	synctest.Test(t, func(t *testing.T) {
+		inner := disktest.NewCrash(1)
+		var broken atomic.Bool
+		faulty := disktest.NewFault(inner, func(op disktest.Op) error {
+			if broken.Load() && strings.HasPrefix(op.Name, cacheDir) && op.Kind != disktest.OpClose {
+				return errors.New("no such luck")
+			}
+			return nil
+		})
+		w := newWorld(t, 16<<20)
+		r := w.replica(0, 2, 20, 40_000)
+		w.close()
+		cache, err := rangecache.Open(rangecache.Config{FS: faulty, Dir: cacheDir, LimitBytes: 16 << 20})
+		require.NoError(t, err)
+		w.cache, w.cfg.Cache = cache, cache
+		w.log = remotelog.New(w.cfg)
+		broken.Store(true)
+		require.True(t, bytes.Equal(local(r, 0), w.readAll(r, 0, 1<<20)))
+		broken.Store(false)
+		require.True(t, bytes.Equal(local(r, 0), w.readAll(r, 0, 1<<20)))
 	})
-	w := newWorld(t, 16<<20)
-	r := w.replica(0, 2, 20, 40_000)
-	w.close()
-	cache, err := rangecache.Open(rangecache.Config{FS: faulty, Dir: cacheDir, LimitBytes: 16 << 20})
-	require.NoError(t, err)
-	w.cache, w.cfg.Cache = cache, cache
-	w.log = remotelog.New(w.cfg)
-	broken.Store(true)
-	require.True(t, bytes.Equal(local(r, 0), w.readAll(r, 0, 1<<20)))
-	broken.Store(false)
-	require.True(t, bytes.Equal(local(r, 0), w.readAll(r, 0, 1<<20)))
 }

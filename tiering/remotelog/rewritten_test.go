@@ -176,34 +176,36 @@ func TestConsumersGetOnlyTheLastEmptiedBatch(t *testing.T) {
 }
 
 func TestASwapDuringARead(t *testing.T) {
-	w := newWorld(t, 16<<20)
-	r := w.replica(0, 0, 0, 0)
-	r.Aborted = []producerstate.AbortedTxn{{ProducerID: 1, First: 0, Last: r.AddSegment(4, 20).Next - 1}}
-	w.tier(r)
-	committed := partition.RemoteRead{Bound: noBound, MaxBytes: 1 << 20, Committed: true}
-	w.store.before = func(_ string, off, _ int64) error {
-		if off == 0 {
-			w.swap(r, w.live(r), keepAll)
-		}
-		return nil
-	}
-	s, err := w.log.Read(t.Context(), r.TP, committed)
-	require.NoError(t, err)
-	require.Equal(t, local(r, 0), contents(t, s))
-	require.Equal(t, r.Aborted, s.Aborted, "the old object's batches come with its own list")
-
-	swaps := 0
-	w.store.before = func(key string, _, _ int64) error {
-		if swaps++; swaps > 3 {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 16<<20)
+		r := w.replica(0, 0, 0, 0)
+		r.Aborted = []producerstate.AbortedTxn{{ProducerID: 1, First: 0, Last: r.AddSegment(4, 20).Next - 1}}
+		w.tier(r)
+		committed := partition.RemoteRead{Bound: noBound, MaxBytes: 1 << 20, Committed: true}
+		w.store.before = func(_ string, off, _ int64) error {
+			if off == 0 {
+				w.swap(r, w.live(r), keepAll)
+			}
 			return nil
 		}
-		w.swap(r, w.live(r), keepNone)
-		return w.store.Delete(t.Context(), key)
-	}
-	s, err = w.log.Read(t.Context(), r.TP, committed)
-	require.NoError(t, err, "an object that was replaced and deleted is not missing")
-	require.Len(t, contents(t, s), recordbatch.HeaderBytes)
-	require.Empty(t, s.Aborted)
+		s, err := w.log.Read(t.Context(), r.TP, committed)
+		require.NoError(t, err)
+		require.Equal(t, local(r, 0), contents(t, s))
+		require.Equal(t, r.Aborted, s.Aborted, "the old object's batches come with its own list")
+
+		swaps := 0
+		w.store.before = func(key string, _, _ int64) error {
+			if swaps++; swaps > 3 {
+				return nil
+			}
+			w.swap(r, w.live(r), keepNone)
+			return w.store.Delete(t.Context(), key)
+		}
+		s, err = w.log.Read(t.Context(), r.TP, committed)
+		require.NoError(t, err, "an object that was replaced and deleted is not missing")
+		require.Len(t, contents(t, s), recordbatch.HeaderBytes)
+		require.Empty(t, s.Aborted)
+	})
 }
 
 func TestAReaderAtABoundaryThatWasMergedAway(t *testing.T) {
@@ -314,14 +316,16 @@ func TestReachableEndLooksForReplacements(t *testing.T) {
 }
 
 func TestRemedyForATopicThatRefusesDeleteRecords(t *testing.T) {
-	w := newWorld(t, 16<<20, func(c *remotelog.Config) {
-		c.Topic = func(cluster.TopicID) (*image.Topic, bool) {
-			return &image.Topic{Configs: map[string]string{"cleanup.policy": "compact"}}, true
-		}
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 16<<20, func(c *remotelog.Config) {
+			c.Topic = func(cluster.TopicID) (*image.Topic, bool) {
+				return &image.Topic{Configs: map[string]string{"cleanup.policy": "compact"}}, true
+			}
+		})
+		r := w.replica(0, 1, 2, 10)
+		require.NoError(t, w.store.Delete(t.Context(), w.live(r)[0].Key))
+		_, err := w.read(r, 0, 1)
+		require.ErrorIs(t, err, remotelog.ErrMissingObject)
+		require.Contains(t, w.log.BadObjects()[0].Remedy(), "cleanup.policy=compact,delete")
 	})
-	r := w.replica(0, 1, 2, 10)
-	require.NoError(t, w.store.Delete(t.Context(), w.live(r)[0].Key))
-	_, err := w.read(r, 0, 1)
-	require.ErrorIs(t, err, remotelog.ErrMissingObject)
-	require.Contains(t, w.log.BadObjects()[0].Remedy(), "cleanup.policy=compact,delete")
 }

@@ -73,7 +73,9 @@ func (s sloppyStore) List(ctx context.Context, prefix, _ string) iter.Seq2[objst
 }
 
 func TestWrongAnswersFail(t *testing.T) {
-	require.Equal(t, []string{"list", "conditional write"}, failedChecks(t.Context(), sloppyStore{mem.New()}))
+	synctest.Test(t, func(t *testing.T) {
+		require.Equal(t, []string{"list", "conditional write"}, failedChecks(t.Context(), sloppyStore{mem.New()}))
+	})
 }
 
 func TestInterruptedRunReportsLatencyAndDeletesItsObjects(t *testing.T) {

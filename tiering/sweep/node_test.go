@@ -7,6 +7,7 @@ import (
 	"iter"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -309,129 +310,140 @@ func (b *broker) earliest(p *partition.Partition, ts int64) cluster.Offset {
 // tiers; after a kill -9 (TI-11), after DeleteRecords, after retention of an
 // idle topic (RT-03), and gone with its topic (TI-15).
 func TestThroughARealNode(t *testing.T) {
-	fs, store := disktest.NewCrash(1), mem.New()
-	b := startBroker(t, fs, store)
-	id := b.create("orders", 1, map[string]string{
-		"remote.storage.enable": "true", "internal.segment.bytes": "20000", "local.retention.bytes": "60000",
-		"retention.ms": "-1", "retention.bytes": "-1",
-	})
-	tp := cluster.TopicPartition{Topic: id}
-	p := b.leader(tp)
-	want := b.produce(p, 200, 500)
-	b.settled(p)
-	b.eventually("local segments leave", func() bool { return p.Status().LocalBytes < 100_000 })
-	require.Greater(t, b.earliest(p, partition.EarliestLocalTimestamp), cluster.Offset(0))
-	require.Equal(t, cluster.Offset(0), b.earliest(p, partition.EarliestTimestamp))
-	got, remote := b.consume(p, 0)
-	require.True(t, bytes.Equal(want, got))
-	require.Greater(t, remote, 200_000)
+	synctest.Test(t, func(t *testing.T) {
+		fs, store := disktest.NewCrash(1), mem.New()
+		b := startBroker(t, fs, store)
+		id := b.create("orders", 1, map[string]string{
+			"remote.storage.enable": "true", "internal.segment.bytes": "20000", "local.retention.bytes": "60000",
+			"retention.ms": "-1", "retention.bytes": "-1",
+		})
+		tp := cluster.TopicPartition{Topic: id}
+		p := b.leader(tp)
+		want := b.produce(p, 200, 500)
+		b.settled(p)
+		b.eventually("local segments leave", func() bool { return p.Status().LocalBytes < 100_000 })
+		require.Greater(t, b.earliest(p, partition.EarliestLocalTimestamp), cluster.Offset(0))
+		require.Equal(t, cluster.Offset(0), b.earliest(p, partition.EarliestTimestamp))
+		got, remote := b.consume(p, 0)
+		require.True(t, bytes.Equal(want, got))
+		require.Greater(t, remote, 200_000)
 
-	// Killed while there is more to copy.
-	want = append(want, b.produce(p, 50, 500)...)
-	epoch, _ := p.Leading()
-	after := fs.Kill()
-	b.killed = true
-	b.stop()
-	b = startBroker(t, after, store)
-	p = b.leader(tp)
-	again, _ := p.Leading()
-	require.Greater(t, again, epoch)
-	require.Equal(t, cluster.Offset(0), b.earliest(p, partition.EarliestTimestamp))
-	got, _ = b.consume(p, 0)
-	require.True(t, bytes.Equal(want, got))
-	want = append(want, b.produce(p, 50, 500)...)
-	b.settled(p)
-	got, _ = b.consume(p, 0)
-	require.True(t, bytes.Equal(want, got))
+		// Killed while there is more to copy.
+		want = append(want, b.produce(p, 50, 500)...)
+		epoch, _ := p.Leading()
+		after := fs.Kill()
+		b.killed = true
+		b.stop()
+		b = startBroker(t, after, store)
+		p = b.leader(tp)
+		again, _ := p.Leading()
+		require.Greater(t, again, epoch)
+		require.Equal(t, cluster.Offset(0), b.earliest(p, partition.EarliestTimestamp))
+		got, _ = b.consume(p, 0)
+		require.True(t, bytes.Equal(want, got))
+		want = append(want, b.produce(p, 50, 500)...)
+		b.settled(p)
+		got, _ = b.consume(p, 0)
+		require.True(t, bytes.Equal(want, got))
 
-	low, err := p.DeleteRecords(context.Background(), 301)
-	require.NoError(t, err)
-	require.Equal(t, cluster.Offset(301), low)
-	b.settled(p)
-	require.LessOrEqual(t, b.live(tp)[0].Base, cluster.Offset(301))
-	_, err = p.Read(partition.ReadRequest{Offset: 300, MaxBytes: 1, CurrentLeaderEpoch: cluster.NoLeaderEpoch, LastFetchedEpoch: cluster.NoLeaderEpoch, Replica: cluster.NoBroker})
-	require.ErrorIs(t, err, partition.ErrOffsetOutOfRange)
-	got, _ = b.consume(p, 301)
-	require.True(t, bytes.HasSuffix(want, got))
+		low, err := p.DeleteRecords(context.Background(), 301)
+		require.NoError(t, err)
+		require.Equal(t, cluster.Offset(301), low)
+		b.settled(p)
+		require.LessOrEqual(t, b.live(tp)[0].Base, cluster.Offset(301))
+		_, err = p.Read(partition.ReadRequest{Offset: 300, MaxBytes: 1, CurrentLeaderEpoch: cluster.NoLeaderEpoch, LastFetchedEpoch: cluster.NoLeaderEpoch, Replica: cluster.NoBroker})
+		require.ErrorIs(t, err, partition.ErrOffsetOutOfRange)
+		got, _ = b.consume(p, 301)
+		require.True(t, bytes.HasSuffix(want, got))
 
-	b.submit(request.AlterConfigs{Resources: []request.AlterConfig{{
-		Kind: request.TopicResource, Name: "orders",
-		Ops: []request.ConfigOp{{Key: "retention.ms", Op: request.ConfigSet, Value: "500"}, {Key: "local.retention.ms", Op: request.ConfigSet, Value: "500"}},
-	}}})
-	b.eventually("an idle topic expires wholly", func() bool {
-		return b.earliest(p, partition.EarliestTimestamp) == p.LogEndOffset() && len(b.keys(manifest.SegmentSuffix)) == 0 && p.Status().LocalBytes == 0
-	})
-	require.Equal(t, cluster.Offset(900), p.LogEndOffset())
+		b.submit(request.AlterConfigs{Resources: []request.AlterConfig{{
+			Kind: request.TopicResource, Name: "orders",
+			Ops: []request.ConfigOp{{Key: "retention.ms", Op: request.ConfigSet, Value: "500"}, {Key: "local.retention.ms", Op: request.ConfigSet, Value: "500"}},
+		}}})
+		b.eventually("an idle topic expires wholly", func() bool {
+			return b.earliest(p, partition.EarliestTimestamp) == p.LogEndOffset() && len(b.keys(manifest.SegmentSuffix)) == 0 && p.Status().LocalBytes == 0
+		})
+		require.Equal(t, cluster.Offset(900), p.LogEndOffset())
 
-	b.submit(request.DeleteTopics{Topics: []request.TopicRef{{Name: "orders"}}})
-	b.eventually("a deleted topic leaves nothing", func() bool {
-		return len(b.keys("")) == 1 && len(b.meta.Catalog().DeletedTopics()) == 0
+		b.submit(request.DeleteTopics{Topics: []request.TopicRef{{Name: "orders"}}})
+		b.eventually("a deleted topic leaves nothing", func() bool {
+			return len(b.keys("")) == 1 && len(b.meta.Catalog().DeletedTopics()) == 0
+		})
 	})
 }
 
 // TI-15 and TI-17: deleted while it is being copied up, and created again.
 func TestTopicDeletedWhileUploading(t *testing.T) {
-	b := startBroker(t, disktest.NewCrash(2), mem.New())
-	configs := map[string]string{"remote.storage.enable": "true", "internal.segment.bytes": "10000", "local.retention.bytes": "20000"}
-	old := b.create("orders", 2, configs)
-	for n := range int32(2) {
-		b.produce(b.leader(cluster.TopicPartition{Topic: old, Partition: n}), 40, 500)
-	}
-	b.submit(request.DeleteTopics{Topics: []request.TopicRef{{Name: "orders"}}})
-	id := b.create("orders", 4, configs)
-	require.NotEqual(t, old, id)
-	p := b.leader(cluster.TopicPartition{Topic: id, Partition: 3})
-	want := b.produce(p, 40, 500)
-	require.Equal(t, cluster.Offset(0), b.earliest(p, partition.EarliestTimestamp))
-	b.eventually("copied up", func() bool { return p.Status().PendingSegments == 0 })
-	got, _ := b.consume(p, 0)
-	require.True(t, bytes.Equal(want, got))
-	b.eventually("nothing of the old topic is left", func() bool { return len(b.keys(old.String())) == 0 })
-	require.NotEmpty(t, b.keys(id.String()))
+	synctest.Test(t, func(t *testing.T) {
+		store := faultstore.New(mem.New(), 1)
+		store.Add(faultstore.Rule{Verb: objstore.VerbPut, Delay: 200 * time.Millisecond})
+		b := startBroker(t, disktest.NewCrash(2), store)
+		configs := map[string]string{"remote.storage.enable": "true", "internal.segment.bytes": "10000", "local.retention.bytes": "20000"}
+		old := b.create("orders", 2, configs)
+		for n := range int32(2) {
+			b.produce(b.leader(cluster.TopicPartition{Topic: old, Partition: n}), 40, 500)
+		}
+		first := cluster.TopicPartition{Topic: old}
+		b.eventually("a segment is copied up", func() bool { return len(b.live(first)) > 0 })
+		require.Positive(t, b.leader(first).Status().PendingSegments)
+		b.submit(request.DeleteTopics{Topics: []request.TopicRef{{Name: "orders"}}})
+		id := b.create("orders", 4, configs)
+		require.NotEqual(t, old, id)
+		p := b.leader(cluster.TopicPartition{Topic: id, Partition: 3})
+		want := b.produce(p, 40, 500)
+		require.Equal(t, cluster.Offset(0), b.earliest(p, partition.EarliestTimestamp))
+		b.eventually("copied up", func() bool { return p.Status().PendingSegments == 0 })
+		got, _ := b.consume(p, 0)
+		require.True(t, bytes.Equal(want, got))
+		b.eventually("nothing of the old topic is left", func() bool { return len(b.keys(old.String())) == 0 })
+		require.NotEmpty(t, b.keys(id.String()))
+	})
 }
 
 // OP-03, TI-35: a store that fails three calls in ten, loses answers and cuts
 // bodies, and is away for a while, costs time and nothing else.
 func TestFailingStoreThroughARealNode(t *testing.T) {
-	faults := faultstore.New(mem.New(), 5)
-	for _, verb := range objstore.Verbs() {
-		faults.Add(faultstore.Rule{Verb: verb, Probability: 0.3, Class: objstore.ErrThrottled})
-		faults.Add(faultstore.Rule{Verb: verb, Probability: 0.1, Class: objstore.ErrUnavailable, AfterEffect: true})
-	}
-	faults.Add(faultstore.Rule{Verb: objstore.VerbGet, Probability: 0.2, CutBody: 5000})
-	guard := objstore.NewGuard(faults, objstore.GuardConfig{BackoffMin: time.Millisecond, BackoffMax: 10 * time.Millisecond})
-	b := startBroker(t, disktest.NewCrash(3), guard)
-	id := b.create("orders", 3, map[string]string{
-		"remote.storage.enable": "true", "internal.segment.bytes": "20000", "local.retention.bytes": "40000", "retention.ms": "-1",
-	})
-	var partitions []*partition.Partition
-	want := make([][]byte, 3)
-	for n := range want {
-		partitions = append(partitions, b.leader(cluster.TopicPartition{Topic: id, Partition: int32(n)}))
-		want[n] = b.produce(partitions[n], 60, 500)
-	}
-	faults.SetOutage(true)
-	for n, p := range partitions { // writes and local reads go on
-		want[n] = append(want[n], b.produce(p, 60, 500)...)
-	}
-	b.eventually("the outage is seen", func() bool { return !b.archiver.Store().OK })
-	faults.SetOutage(false)
-	for _, p := range partitions {
-		b.eventually("everything arrives", func() bool { return p.Status().PendingSegments == 0 })
-		b.eventually("local segments leave", func() bool { return p.Status().LocalBytes < 80_000 })
-	}
-	faults.Clear()
-	for n, p := range partitions {
-		got, remote := b.consume(p, 0)
-		require.True(t, bytes.Equal(want[n], got))
-		require.Positive(t, remote)
-	}
-	b.eventually("one object a segment", func() bool {
-		live := 0
-		for n := range partitions {
-			live += len(b.live(cluster.TopicPartition{Topic: id, Partition: int32(n)}))
+	synctest.Test(t, func(t *testing.T) {
+		faults := faultstore.New(mem.New(), 5)
+		for _, verb := range objstore.Verbs() {
+			faults.Add(faultstore.Rule{Verb: verb, Probability: 0.3, Class: objstore.ErrThrottled})
+			faults.Add(faultstore.Rule{Verb: verb, Probability: 0.1, Class: objstore.ErrUnavailable, AfterEffect: true})
 		}
-		return len(b.keys(manifest.SegmentSuffix)) == live
+		faults.Add(faultstore.Rule{Verb: objstore.VerbGet, Probability: 0.2, CutBody: 5000})
+		guard := objstore.NewGuard(faults, objstore.GuardConfig{BackoffMin: time.Millisecond, BackoffMax: 10 * time.Millisecond})
+		b := startBroker(t, disktest.NewCrash(3), guard)
+		id := b.create("orders", 3, map[string]string{
+			"remote.storage.enable": "true", "internal.segment.bytes": "20000", "local.retention.bytes": "40000", "retention.ms": "-1",
+		})
+		var partitions []*partition.Partition
+		want := make([][]byte, 3)
+		for n := range want {
+			partitions = append(partitions, b.leader(cluster.TopicPartition{Topic: id, Partition: int32(n)}))
+			want[n] = b.produce(partitions[n], 60, 500)
+		}
+		faults.SetOutage(true)
+		for n, p := range partitions { // writes and local reads go on
+			want[n] = append(want[n], b.produce(p, 60, 500)...)
+		}
+		b.eventually("the outage is seen", func() bool { return !b.archiver.Store().OK })
+		faults.SetOutage(false)
+		for _, p := range partitions {
+			b.eventually("everything arrives", func() bool { return p.Status().PendingSegments == 0 })
+			b.eventually("local segments leave", func() bool { return p.Status().LocalBytes < 80_000 })
+		}
+		faults.Clear()
+		for n, p := range partitions {
+			got, remote := b.consume(p, 0)
+			require.True(t, bytes.Equal(want[n], got))
+			require.Positive(t, remote)
+		}
+		b.eventually("one object a segment", func() bool {
+			live := 0
+			for n := range partitions {
+				live += len(b.live(cluster.TopicPartition{Topic: id, Partition: int32(n)}))
+			}
+			return len(b.keys(manifest.SegmentSuffix)) == live
+		})
+		require.NotEmpty(t, b.archiver.Store().LastError)
 	})
-	require.NotEmpty(t, b.archiver.Store().LastError)
 }
