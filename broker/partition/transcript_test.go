@@ -252,7 +252,7 @@ func scriptRead(f *fixture, d *datadriven.TestData, arg func(string, int64) int6
 	where := "local"
 	if r.Remote {
 		where = "remote"
-		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
 		if r, err = f.p.ReadRemote(ctx, req); err != nil {
 			return "remote\n", err

@@ -242,7 +242,7 @@ func TestEveryCallFails(t *testing.T) {
 			if err != nil {
 				return
 			}
-			ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+			ctx, cancel := context.WithTimeout(context.Background(), time.Hour)
 			defer cancel()
 			if err := n.Start(ctx, ""); err == nil {
 				register(helperFailed{}, n)

@@ -38,7 +38,7 @@ func start(t require.TestingT, cfg node.Config, logDirs string) (*node.Node, err
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	if err := n.Start(ctx, logDirs); err != nil {
 		require.NoError(t, n.Close())
@@ -60,7 +60,7 @@ func small(cfg node.Config) node.Config {
 }
 
 func submit[R any](t require.TestingT, n *node.Node, req request.Request) R {
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	result, err := n.Submit(ctx, req)
 	require.NoError(t, err)

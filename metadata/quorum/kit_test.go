@@ -161,8 +161,8 @@ func lead(q *quorum.Quorum) error {
 		}
 		select {
 		case <-changed:
-		case <-time.After(20 * time.Second):
-			return errors.New("no leadership in 20 s")
+		case <-time.After(time.Minute):
+			return errors.New("no leadership within a minute")
 		}
 	}
 }

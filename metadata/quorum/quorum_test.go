@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -330,64 +331,65 @@ func caughtUp(t *testing.T, m *member, want []string) {
 }
 
 func TestThreeVotersAndAnObserver(t *testing.T) {
-	noLeak(t)
-	n := newNetwork()
-	voters := []quorum.Server{{ID: "1-a", Voter: true}, {ID: "2-b", Voter: true}, {ID: "3-c", Voter: true}}
-	var members []*member
-	for i, v := range voters {
-		members = append(members, startMember(t, n, disktest.NewCrash(uint64(i)), v.ID, voters))
-	}
-	leader := leaderOf(t, members...)
-	for i := range 100 {
-		propose(t, leader.q, fmt.Sprint(i))
-	}
-	for _, m := range members {
-		caughtUp(t, m, leader.c.commands())
-		if m != leader {
-			_, _, err := m.q.Propose([]byte("no")).Wait()
-			require.ErrorIs(t, err, quorum.ErrNotLeader)
+	synctest.Test(t, func(t *testing.T) {
+		n := newNetwork()
+		voters := []quorum.Server{{ID: "1-a", Voter: true}, {ID: "2-b", Voter: true}, {ID: "3-c", Voter: true}}
+		var members []*member
+		for i, v := range voters {
+			members = append(members, startMember(t, n, disktest.NewCrash(uint64(i)), v.ID, voters))
 		}
-	}
-
-	// A new server finds the log's beginning gone: it gets the snapshot.
-	require.NoError(t, leader.q.Snapshot())
-	observer := startMember(t, n, disktest.NewCrash(9), "4-d", nil)
-	require.NoError(t, leader.q.AddObserver("4-d"))
-	caughtUp(t, observer, leader.c.commands())
-	_, _, restored := observer.c.counts()
-	require.Equal(t, 1, restored)
-	servers, err := leader.q.Servers()
-	require.NoError(t, err)
-	require.Equal(t, append(voters, quorum.Server{ID: "4-d"}), servers)
-
-	// The observer comes back with its snapshot, and does not replay it.
-	require.NoError(t, observer.q.Close())
-	observer = startMember(t, n, observer.fs, "4-d", nil)
-	propose(t, leader.q, "after")
-	caughtUp(t, observer, leader.c.commands())
-
-	// The leader is cut off: another one is elected, with a later term.
-	before, _ := leader.q.Leadership()
-	n.setCut(leader.id, true)
-	var rest []*member
-	for _, m := range members {
-		if m != leader {
-			rest = append(rest, m)
+		leader := leaderOf(t, members...)
+		for i := range 100 {
+			propose(t, leader.q, fmt.Sprint(i))
 		}
-	}
-	lost := leader.q.Propose([]byte("lost"))
-	next := leaderOf(t, rest...)
-	after, _ := next.q.Leadership()
-	require.Greater(t, after.Term, before.Term)
-	_, _, err = lost.Wait()
-	require.ErrorIs(t, err, quorum.ErrOutcomeUnknown)
-	propose(t, next.q, "kept")
-	n.setCut(leader.id, false)
-	caughtUp(t, leader, next.c.commands())
-	require.NotContains(t, leader.c.commands(), "lost")
+		for _, m := range members {
+			caughtUp(t, m, leader.c.commands())
+			if m != leader {
+				_, _, err := m.q.Propose([]byte("no")).Wait()
+				require.ErrorIs(t, err, quorum.ErrNotLeader)
+			}
+		}
 
-	require.NoError(t, next.q.Remove("4-d"))
-	for _, m := range append(members, observer) {
-		require.NoError(t, m.q.Close())
-	}
+		// A new server finds the log's beginning gone: it gets the snapshot.
+		require.NoError(t, leader.q.Snapshot())
+		observer := startMember(t, n, disktest.NewCrash(9), "4-d", nil)
+		require.NoError(t, leader.q.AddObserver("4-d"))
+		caughtUp(t, observer, leader.c.commands())
+		_, _, restored := observer.c.counts()
+		require.Equal(t, 1, restored)
+		servers, err := leader.q.Servers()
+		require.NoError(t, err)
+		require.Equal(t, append(voters, quorum.Server{ID: "4-d"}), servers)
+
+		// The observer comes back with its snapshot, and does not replay it.
+		require.NoError(t, observer.q.Close())
+		observer = startMember(t, n, observer.fs, "4-d", nil)
+		propose(t, leader.q, "after")
+		caughtUp(t, observer, leader.c.commands())
+
+		// The leader is cut off: another one is elected, with a later term.
+		before, _ := leader.q.Leadership()
+		n.setCut(leader.id, true)
+		var rest []*member
+		for _, m := range members {
+			if m != leader {
+				rest = append(rest, m)
+			}
+		}
+		lost := leader.q.Propose([]byte("lost"))
+		next := leaderOf(t, rest...)
+		after, _ := next.q.Leadership()
+		require.Greater(t, after.Term, before.Term)
+		_, _, err = lost.Wait()
+		require.ErrorIs(t, err, quorum.ErrOutcomeUnknown)
+		propose(t, next.q, "kept")
+		n.setCut(leader.id, false)
+		caughtUp(t, leader, next.c.commands())
+		require.NotContains(t, leader.c.commands(), "lost")
+
+		require.NoError(t, next.q.Remove("4-d"))
+		for _, m := range append(members, observer) {
+			require.NoError(t, m.q.Close())
+		}
+	})
 }

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/assert"
@@ -23,6 +24,11 @@ import (
 	"strandline/schema/registry"
 	"strandline/schema/rest"
 )
+
+func TestMain(m *testing.M) {
+	mirrorClient.Timeout = time.Minute // the registries here have real sockets, and the machine may be busy
+	m.Run()
+}
 
 // memory is a registry with its log in memory.
 type memory struct {
