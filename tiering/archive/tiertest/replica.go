@@ -2,6 +2,7 @@ package tiertest
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -84,15 +85,18 @@ func (r *Replica) AddSegment(batches, valueBytes int) *Segment {
 	defer r.mu.Unlock()
 	base := r.endLocked()
 	s := &Segment{SegmentInfo: locallog.SegmentInfo{Base: base, Next: base, Sealed: true, MaxTimestamp: -1, Created: time.Now(), Modified: time.Now()}}
-	var data []byte
+	builder, value := new(recordbatch.Builder), make([]byte, valueBytes)
 	for range batches {
-		b := r.generateBatchLocked(s.Next+r.Gap, valueBytes)
-		s.Batches = append(s.Batches, Batch{b, int64(len(data))})
-		data = append(data, b...)
+		b := r.generateBatchLocked(builder, s.Next+r.Gap, value)
+		s.Batches = append(s.Batches, Batch{b, s.Bytes})
+		s.Bytes += int64(len(b))
 		s.Next = b.NextOffset()
 		s.MaxTimestamp = max(s.MaxTimestamp, b.MaxTimestamp())
 	}
-	s.Bytes = int64(len(data))
+	data := make([]byte, 0, s.Bytes)
+	for _, b := range s.Batches {
+		data = append(data, b.Batch...)
+	}
 	s.file = fmt.Sprintf("/%s-%d/%020d.log", r.Name, r.TP.Partition, base)
 	if err := write(r.FS, s.file, data); err != nil {
 		panic(err)
@@ -111,21 +115,24 @@ func write(fs disk.FS, name string, data []byte) error {
 	return disk.WriteFileUnsynced(fs, name, data)
 }
 
-func (r *Replica) generateBatchLocked(base cluster.Offset, valueBytes int) recordbatch.Batch {
-	b := recordbatch.NewBuilder(recordbatch.Options{BaseOffset: base, LeaderEpoch: r.epoch})
+// generateBatchLocked uses b and value as scratch space. Each record's value has the size of value.
+func (r *Replica) generateBatchLocked(b *recordbatch.Builder, base cluster.Offset, value []byte) recordbatch.Batch {
+	b.Reset(recordbatch.Options{BaseOffset: base, LeaderEpoch: r.epoch})
 	r.clock += r.rng.Int64N(2000) - 500
 	for range 1 + r.rng.IntN(4) {
-		value := make([]byte, valueBytes)
-		for i := 0; i < len(value); i += 8 {
-			v := r.rng.Uint64()
-			for j := i; j < min(i+8, len(value)); j++ {
-				value[j] = byte(v)
-				v >>= 8
-			}
-		}
+		fillRandomly(value, r.rng)
 		b.Add(r.clock+r.rng.Int64N(300), fmt.Appendf(nil, "k%d", base), value)
 	}
 	return b.Build()
+}
+
+func fillRandomly(b []byte, rng *rand.Rand) {
+	for ; len(b) >= 8; b = b[8:] {
+		binary.LittleEndian.PutUint64(b, rng.Uint64())
+	}
+	if len(b) > 0 {
+		copy(b, binary.LittleEndian.AppendUint64(nil, rng.Uint64()))
+	}
 }
 
 func (r *Replica) endLocked() cluster.Offset {
