@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -264,8 +265,17 @@ type sourceFile struct {
 
 func sources(t *testing.T) []sourceFile {
 	t.Helper()
-	root, err := filepath.Abs("../..")
+	files, err := listSources()
 	require.NoError(t, err)
+	require.Greater(t, len(files), 10)
+	return files
+}
+
+var listSources = sync.OnceValues(func() ([]sourceFile, error) {
+	root, err := filepath.Abs("../..")
+	if err != nil {
+		return nil, err
+	}
 	var files []sourceFile
 	err = filepath.WalkDir(root, func(path string, d os.DirEntry, err error) error {
 		if err != nil {
@@ -293,10 +303,8 @@ func sources(t *testing.T) []sourceFile {
 		files = append(files, s)
 		return nil
 	})
-	require.NoError(t, err)
-	require.Greater(t, len(files), 10)
-	return files
-}
+	return files, err
+})
 
 func allowed(pkg, imported string) bool {
 	if slices.Contains(universal, imported) || strings.HasPrefix(imported, pkg+"/") {
