@@ -106,87 +106,93 @@ func randomLog(t *testing.T, random *rand.Rand) (log fakeLog, committed []record
 }
 
 func TestPagesShowEachRecordOnce(t *testing.T) {
-	for seed := range uint64(30) {
-		random := rand.New(rand.NewPCG(seed, 0))
-		q := Query{Backward: seed%2 == 0, Count: 1 + random.IntN(30), Bytes: []int64{1, 300 << 10, 1 << 40}[seed%3]}
-		if seed%5 < 2 {
-			q.Filter = search(t, "exact", "a")
-		}
-		logs, want, got := make([]fakeLog, 1+random.IntN(4)), map[int32][]int64{}, map[int32][]int64{}
-		for p := range logs {
-			var records []recordbatch.Record
-			logs[p], records = randomLog(t, random)
-			for _, r := range records {
-				if r.Offset >= 2 && (q.Filter == nil || string(r.Key) == "a") {
-					want[int32(p)] = append(want[int32(p)], int64(r.Offset))
+	synctest.Test(t, func(t *testing.T) {
+		for seed := range uint64(30) {
+			random := rand.New(rand.NewPCG(seed, 0))
+			q := Query{Backward: seed%2 == 0, Count: 1 + random.IntN(30), Bytes: []int64{1, 300 << 10, 1 << 40}[seed%3]}
+			if seed%5 < 2 {
+				q.Filter = search(t, "exact", "a")
+			}
+			logs, want, got := make([]fakeLog, 1+random.IntN(4)), map[int32][]int64{}, map[int32][]int64{}
+			for p := range logs {
+				var records []recordbatch.Record
+				logs[p], records = randomLog(t, random)
+				for _, r := range records {
+					if r.Offset >= 2 && (q.Filter == nil || string(r.Key) == "a") {
+						want[int32(p)] = append(want[int32(p)], int64(r.Offset))
+					}
 				}
 			}
-		}
-		topic := topicOf(logs...)
-		for i := range topic.Logs {
-			topic.Logs[i].Start = min(2, topic.Logs[i].End) // within a batch, as after DeleteRecords
-		}
-		if q.Backward {
-			q.From = topic.Seek(t.Context(), client.Position{Kind: client.AtLatest})
-		}
-		for {
-			p, err := topic.Scan(t.Context(), q)
-			require.NoError(t, err)
-			require.Empty(t, p.Failed)
-			require.LessOrEqual(t, len(p.Records), q.Count)
-			for _, r := range p.Records {
-				got[r.Partition] = append(got[r.Partition], r.Offset)
+			topic := topicOf(logs...)
+			for i := range topic.Logs {
+				topic.Logs[i].Start = min(2, topic.Logs[i].End) // within a batch, as after DeleteRecords
 			}
-			if q.Filter == nil && q.Bytes == 1<<40 && len(want) > 0 {
-				require.NotEmpty(t, p.Records, "seed %d: a link led to an empty page", seed)
-			}
-			q.From, err = ParseCursor(p.To.String())
-			if p.Ending == AtEnd {
-				break
-			}
-			require.NoError(t, err)
-			require.Positive(t, p.Passed, "seed %d", seed)
-			require.NotEqual(t, OutOfTime, p.Ending, "seed %d", seed)
-		}
-		for _, offsets := range got {
 			if q.Backward {
-				slices.Reverse(offsets)
+				q.From = topic.Seek(t.Context(), client.Position{Kind: client.AtLatest})
 			}
+			for {
+				p, err := topic.Scan(t.Context(), q)
+				require.NoError(t, err)
+				require.Empty(t, p.Failed)
+				require.LessOrEqual(t, len(p.Records), q.Count)
+				for _, r := range p.Records {
+					got[r.Partition] = append(got[r.Partition], r.Offset)
+				}
+				if q.Filter == nil && q.Bytes == 1<<40 && len(want) > 0 {
+					require.NotEmpty(t, p.Records, "seed %d: a link led to an empty page", seed)
+				}
+				q.From, err = ParseCursor(p.To.String())
+				if p.Ending == AtEnd {
+					break
+				}
+				require.NoError(t, err)
+				require.Positive(t, p.Passed, "seed %d", seed)
+				require.NotEqual(t, OutOfTime, p.Ending, "seed %d", seed)
+			}
+			for _, offsets := range got {
+				if q.Backward {
+					slices.Reverse(offsets)
+				}
+			}
+			require.Equal(t, want, got, "seed %d", seed)
 		}
-		require.Equal(t, want, got, "seed %d", seed)
-	}
+	})
 }
 
 func TestPartitionsMergeByTimeAndThePreviousPageIsTheSame(t *testing.T) {
-	logs := make([]fakeLog, 3)
-	for offset := range int64(20) {
-		for p := range int(1 + offset%3) {
-			logs[p].batches = append(logs[p].batches, batchOf(recordbatch.None, offset, nil))
+	synctest.Test(t, func(t *testing.T) {
+		logs := make([]fakeLog, 3)
+		for offset := range int64(20) {
+			for p := range int(1 + offset%3) {
+				logs[p].batches = append(logs[p].batches, batchOf(recordbatch.None, offset, nil))
+			}
 		}
-	}
-	topic := topicOf(logs...)
-	first, _ := topic.Scan(t.Context(), Query{Count: 5, Bytes: 1 << 20})
-	var order []string
-	for _, r := range first.Records {
-		order = append(order, fmt.Sprint(r.Partition, ":", r.Offset))
-	}
-	require.Equal(t, []string{"0:0", "0:1", "1:1", "0:2", "1:2"}, order)
-	back, _ := topic.Scan(t.Context(), Query{From: first.To, Backward: true, Count: 5, Bytes: 1 << 20})
-	slices.Reverse(back.Records)
-	require.Equal(t, first.Records, back.Records)
-	require.Equal(t, AtEnd, back.Ending)
+		topic := topicOf(logs...)
+		first, _ := topic.Scan(t.Context(), Query{Count: 5, Bytes: 1 << 20})
+		var order []string
+		for _, r := range first.Records {
+			order = append(order, fmt.Sprint(r.Partition, ":", r.Offset))
+		}
+		require.Equal(t, []string{"0:0", "0:1", "1:1", "0:2", "1:2"}, order)
+		back, _ := topic.Scan(t.Context(), Query{From: first.To, Backward: true, Count: 5, Bytes: 1 << 20})
+		slices.Reverse(back.Records)
+		require.Equal(t, first.Records, back.Records)
+		require.Equal(t, AtEnd, back.Ending)
+	})
 }
 
 func TestDecompressionIsBoundedAndCounted(t *testing.T) {
-	log := fakeLog{batches: []recordbatch.Batch{batchOf(recordbatch.Zstd, 0, make([]byte, BatchBytesMax), nil)}}
-	for offset := range int64(10) {
-		log.batches = append(log.batches, batchOf(recordbatch.Zstd, 2+offset, make([]byte, 1<<20)))
-	}
-	p, _ := topicOf(log).Scan(t.Context(), Query{Count: 50, Bytes: BatchBytesMax + 3<<20, Keep: RecordLimits{Bytes: 8}})
-	require.Equal(t, OutOfBytes, p.Ending)
-	require.Equal(t, Cursor{5}, p.To)
-	require.Equal(t, Record{Last: 1, Err: errTooLarge}, p.Records[0])
-	require.Equal(t, Field{Bytes: make([]byte, 8), Size: 1 << 20}, p.Records[1].Value)
+	synctest.Test(t, func(t *testing.T) {
+		log := fakeLog{batches: []recordbatch.Batch{batchOf(recordbatch.Zstd, 0, make([]byte, BatchBytesMax), nil)}}
+		for offset := range int64(10) {
+			log.batches = append(log.batches, batchOf(recordbatch.Zstd, 2+offset, make([]byte, 1<<20)))
+		}
+		p, _ := topicOf(log).Scan(t.Context(), Query{Count: 50, Bytes: BatchBytesMax + 3<<20, Keep: RecordLimits{Bytes: 8}})
+		require.Equal(t, OutOfBytes, p.Ending)
+		require.Equal(t, Cursor{5}, p.To)
+		require.Equal(t, Record{Last: 1, Err: errTooLarge}, p.Records[0])
+		require.Equal(t, Field{Bytes: make([]byte, 8), Size: 1 << 20}, p.Records[1].Value)
+	})
 }
 
 func TestScanEndsWithItsTimeOrItsContext(t *testing.T) {
@@ -236,19 +242,21 @@ func TestFailedPartitionKeepsItsPlace(t *testing.T) {
 }
 
 func TestSearchAndKeep(t *testing.T) {
-	b := recordbatch.NewBuilder(recordbatch.Options{})
-	b.Add(1, []byte("user-7"), []byte("paid"), recordbatch.Header{Key: "null"}, recordbatch.Header{Key: "trace", Value: []byte("abc")})
-	topic := topicOf(fakeLog{batches: []recordbatch.Batch{b.Build()}})
-	for query, want := range map[string]bool{
-		"key user": true, "key paid": false, "exact user": false, "exact user-7": true, "value ai": true, "value abc": false,
-		"header tra": true, "header trace=b": true, "header null=b": false, "header user": false, " abc": true, " PAID": false,
-	} {
-		place, text, _ := bytes.Cut([]byte(query), []byte(" "))
-		p, _ := topic.Scan(t.Context(), Query{Count: 1, Filter: search(t, string(place), string(text))})
-		require.Equal(t, want, len(p.Records) == 1, query)
-	}
-	p, _ := topic.Scan(t.Context(), Query{Count: 1, Keep: RecordLimits{Bytes: 10, Headers: 5}})
-	require.Equal(t, []Header{{Name: Field{Bytes: []byte("null"), Size: 4}}, {Field{Bytes: []byte("trace"), Size: 5}, Field{Bytes: []byte("a"), Size: 3}}}, p.Records[0].Headers)
+	synctest.Test(t, func(t *testing.T) {
+		b := recordbatch.NewBuilder(recordbatch.Options{})
+		b.Add(1, []byte("user-7"), []byte("paid"), recordbatch.Header{Key: "null"}, recordbatch.Header{Key: "trace", Value: []byte("abc")})
+		topic := topicOf(fakeLog{batches: []recordbatch.Batch{b.Build()}})
+		for query, want := range map[string]bool{
+			"key user": true, "key paid": false, "exact user": false, "exact user-7": true, "value ai": true, "value abc": false,
+			"header tra": true, "header trace=b": true, "header null=b": false, "header user": false, " abc": true, " PAID": false,
+		} {
+			place, text, _ := bytes.Cut([]byte(query), []byte(" "))
+			p, _ := topic.Scan(t.Context(), Query{Count: 1, Filter: search(t, string(place), string(text))})
+			require.Equal(t, want, len(p.Records) == 1, query)
+		}
+		p, _ := topic.Scan(t.Context(), Query{Count: 1, Keep: RecordLimits{Bytes: 10, Headers: 5}})
+		require.Equal(t, []Header{{Name: Field{Bytes: []byte("null"), Size: 4}}, {Field{Bytes: []byte("trace"), Size: 5}, Field{Bytes: []byte("a"), Size: 3}}}, p.Records[0].Headers)
+	})
 }
 
 // search returns a filter for records without schemas.
