@@ -264,7 +264,11 @@ func TestRestoredLoneBrokerGivesWay(t *testing.T) {
 
 // The starts overlap, so histories also part while the nodes are connected.
 func TestRestoredNodesStartInAnyOrder(t *testing.T) {
-	for seed := range uint64(12) {
+	seeds := uint64(12)
+	if testing.Short() {
+		seeds = 6 // each order once
+	}
+	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			onFarm(t, func(t *testing.T, f *farm, a, b, c *machine) {
 				random, all := rand.New(rand.NewPCG(seed, 1)), restorables(a, b, c)

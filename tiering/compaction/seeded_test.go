@@ -26,7 +26,11 @@ var seeds = flag.Int("seeds", 8, "how many seeds TestAgainstAMap tries")
 // TestAgainstAMap mixes updates, deletions, transactions, failovers, restarts, changes of
 // the policy and lost answers. The tier is compared with the written records all along.
 func TestAgainstAMap(t *testing.T) {
-	for seed := range uint64(*seeds) {
+	n := *seeds
+	if testing.Short() {
+		n = min(n, 3)
+	}
+	for seed := range uint64(n) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { inWorld(t, func(w *world) { runSeed(w, seed) }) })
 	}
 }
