@@ -16,7 +16,7 @@ import (
 	"strandline/internal/cluster"
 )
 
-func TestMain(m *testing.M) { kit.Main(m) }
+func TestMain(m *testing.M) { kit.MainInMemory(m) }
 
 // at is a broker at an address, ours or Apache Kafka's.
 type at struct {

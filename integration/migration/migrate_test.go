@@ -19,7 +19,7 @@ import (
 	"strandline/integration/kit"
 )
 
-func TestMain(m *testing.M) { kit.Main(m) }
+func TestMain(m *testing.M) { kit.MainInMemory(m) }
 
 // waitTimeout allows for two Java machines on a busy computer.
 const waitTimeout = 3 * time.Minute

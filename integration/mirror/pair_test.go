@@ -16,7 +16,7 @@ import (
 	"strandline/internal/finding"
 )
 
-func TestMain(m *testing.M) { kit.Main(m) }
+func TestMain(m *testing.M) { kit.MainInMemory(m) }
 
 // side is one of the two clusters. The mirror is always named "old".
 type side struct {

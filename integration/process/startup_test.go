@@ -20,7 +20,7 @@ import (
 	"strandline/integration/kit"
 )
 
-func TestMain(m *testing.M) { kit.Main(m) }
+func TestMain(m *testing.M) { kit.MainInMemory(m) }
 
 // refused starts a server that must not start, and returns its log.
 func refused(t *testing.T, s *kit.Server, code int, words ...string) string {

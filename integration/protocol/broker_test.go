@@ -17,7 +17,7 @@ import (
 	"strandline/integration/kit"
 )
 
-func TestMain(m *testing.M) { kit.Main(m) }
+func TestMain(m *testing.M) { kit.MainInMemory(m) }
 
 // broker starts a server with default settings, or names the reference.
 func broker(t *testing.T) string {

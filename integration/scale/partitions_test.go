@@ -14,7 +14,7 @@ import (
 	"strandline/integration/kit"
 )
 
-func TestMain(m *testing.M) { kit.Main(m) }
+func TestMain(m *testing.M) { kit.MainInMemory(m) }
 
 // strandline is ours. Its topics are tiered, as by default, but nothing is
 // copied up: Kafka beside it has no tier.

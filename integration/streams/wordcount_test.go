@@ -19,7 +19,7 @@ import (
 	"strandline/integration/kit"
 )
 
-func TestMain(m *testing.M) { kit.Main(m) }
+func TestMain(m *testing.M) { kit.MainInMemory(m) }
 
 const (
 	limit       = 90 * time.Second
