@@ -47,11 +47,16 @@ func uploadedPerRemoved(s *kit.Server) float64 {
 }
 
 // The long form has 2 million keys and 20 million updates on disks of a quarter of the
-// live data, and needs root to mount them. The short form has a fortieth, and no cap.
+// live data, and needs root to mount them. The short form has no cap. Its cost grows
+// with the number of segments, so it has fewer of them, and fewer updates for each key.
 func TestTableLargerThanTheDisks(t *testing.T) {
-	keys := 50_000
+	keys := 20_000
+	updates := 3 * keys
+	liveSegments := int64(15)
 	if kit.Long() {
 		keys = 2_000_000
+		updates = 10 * keys
+		liveSegments = 40
 	}
 	live := int64(keys * recordBytes)
 	store := newBucket(t, "aws")
@@ -68,9 +73,9 @@ func TestTableLargerThanTheDisks(t *testing.T) {
 	}
 	defer c.KillAll() // before the disks are unmounted
 	c.Start()
-	c.CreateTopic("t", 1, 3, "cleanup.policy=compact", fmt.Sprint("internal.segment.bytes=", live/40), "segment.ms=2000", "local.retention.bytes=1", "file.delete.delay.ms=0")
+	c.CreateTopic("t", 1, 3, "cleanup.policy=compact", fmt.Sprint("internal.segment.bytes=", live/liveSegments), "segment.ms=2000", "local.retention.bytes=1", "file.delete.delay.ms=0")
 	began := time.Now()
-	latest := fillThrough(t, c, keys, 10*keys)
+	latest := fillThrough(t, c, keys, updates)
 	loaded := time.Since(began)
 	row := awaitTierIdle(t, c.Node(1), settleMax)
 	id := c.Leader("t", 0)
