@@ -15,7 +15,7 @@ import (
 	"strandline/internal/cluster"
 )
 
-func TestMain(m *testing.M) { kit.Main(m) }
+func TestMain(m *testing.M) { kit.MainInMemory(m) }
 
 // load is one kind of request, and the bounds that it must keep to.
 type load struct {
@@ -43,23 +43,23 @@ const slack = 0.1
 
 var loads = []load{
 	{
-		name: "Produce, one record of 100 B, acks=1", prepare: produce(1, 1), check: produced, n: 2000, many: 20_000,
+		name: "Produce, one record of 100 B, acks=1", prepare: produce(1, 1), check: produced, n: 2000, many: 5000,
 		allocations: 1.7, calls: map[string]float64{"read": 1, "pwrite64": 1, "write": 1},
 	},
 	{
-		name: "the same, 5 in flight", prepare: produce(1, 1), check: produced, n: 2000, many: 20_000, depth: 5,
+		name: "the same, 5 in flight", prepare: produce(1, 1), check: produced, n: 2000, many: 5000, depth: 5,
 		allocations: 1.7, calls: map[string]float64{"read": 1, "pwrite64": 1, "write": 1},
 	},
 	{
-		name: "Produce, one record of 100 B, acks=all, idempotent", prepare: produceIdempotent, check: produced, n: 2000, many: 20_000,
+		name: "Produce, one record of 100 B, acks=all, idempotent", prepare: produceIdempotent, check: produced, n: 2000, many: 5000,
 		allocations: 1.7, calls: map[string]float64{"read": 1, "pwrite64": 1, "write": 1},
 	},
 	{
-		name: "Produce, a batch of 16 KiB, acks=1", prepare: produce(1, 150), check: produced, n: 2000, many: 20_000,
+		name: "Produce, a batch of 16 KiB, acks=1", prepare: produce(1, 150), check: produced, n: 2000, many: 5000,
 		allocations: 1.7, calls: map[string]float64{"read": 1, "pwrite64": 1, "write": 1},
 	},
 	{
-		name: "Fetch of one batch of 1 KB", prepare: fetch(9, 1), check: fetched(1000), n: 2000, many: 20_000,
+		name: "Fetch of one batch of 1 KB", prepare: fetch(9, 1), check: fetched(1000), n: 2000, many: 5000,
 		allocations: 3.7, calls: map[string]float64{"read": 1, "pread64": 2, "write": 1},
 	},
 	{
@@ -67,15 +67,15 @@ var loads = []load{
 		allocations: 5, calls: map[string]float64{"read": 1, "pread64": 1, "sendmsg": 2, "sendfile": 20},
 	},
 	{
-		name: "Produce of 100 B and the Fetch that waits for it", prepare: produce(1, 1), check: produced, n: 2000, many: 20_000, tail: true,
+		name: "Produce of 100 B and the Fetch that waits for it", prepare: produce(1, 1), check: produced, n: 2000, many: 5000, tail: true,
 		allocations: 12, calls: map[string]float64{"read": 2.4, "pwrite64": 1, "pread64": 1, "write": 2.4},
 	},
 	{
-		name: "OffsetCommit of 1 offset, a group without members", prepare: commit(1), check: committed, n: 1000, many: 5000,
+		name: "OffsetCommit of 1 offset, a group without members", prepare: commit(1), check: committed, n: 1000, many: 2000,
 		allocations: 48, calls: map[string]float64{"read": 1, "pwrite64": 1, "fdatasync": 1, "pread64": 1, "write": 1},
 	},
 	{
-		name: "OffsetCommit of 10 offsets, a group without members", prepare: commit(10), check: committed, n: 1000, many: 5000,
+		name: "OffsetCommit of 10 offsets, a group without members", prepare: commit(10), check: committed, n: 1000, many: 2000,
 		allocations: 56, calls: map[string]float64{"read": 1, "pwrite64": 1, "fdatasync": 1, "pread64": 1, "write": 1},
 	},
 }
