@@ -3,7 +3,6 @@
 package integration
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -189,20 +188,6 @@ func numbered(topic string, partition int32, from, count int) (records []*kgo.Re
 }
 
 func (s *site) location(topic string) string { return s.warehouse + "/strandline/" + topic }
-
-func (s *site) engines(into any, args ...string) {
-	s.t.Helper()
-	cmd := exec.Command(kit.TableReaders(s.t), append([]string{"testdata/engines.py"}, args...)...)
-	var errOut bytes.Buffer
-	cmd.Env, cmd.Stderr = append(os.Environ(), s.env...), &errOut
-	out, err := cmd.Output()
-	require.NoError(s.t, err, errOut.String())
-	if into != nil {
-		decoder := json.NewDecoder(bytes.NewReader(out))
-		decoder.UseNumber()
-		require.NoError(s.t, decoder.Decode(into), "%s", out)
-	}
-}
 
 type row = map[string]any
 
