@@ -54,7 +54,7 @@ func (m *MinIO) Start() {
 	if err := StartChild(m.cmd); err != nil {
 		m.t.Fatal(err)
 	}
-	Eventually(m.t, 30*time.Second, "MinIO answers", func() bool {
+	Eventually(m.t, 2*time.Minute, "MinIO answers", func() bool {
 		resp, err := http.Get("http://" + m.Addr + "/minio/health/ready")
 		if err != nil {
 			return false
