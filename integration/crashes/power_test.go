@@ -2,6 +2,7 @@ package crashes
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -202,7 +203,8 @@ func changeTopics(ctx context.Context, t *testing.T, addr string, p *promises) {
 			continue
 		}
 		to := p.copy().records / 4
-		if _, err := adm.DeleteRecords(context.Background(), kadm.Offsets{"flushed": {0: {Topic: "flushed", Partition: 0, At: to}}}); err != nil {
+		deleted, err := adm.DeleteRecords(context.Background(), kadm.Offsets{"flushed": {0: {Topic: "flushed", Partition: 0, At: to}}})
+		if err := errors.Join(err, deleted.Error()); err != nil {
 			t.Errorf("delete records: %v", err)
 			return
 		}
