@@ -9,5 +9,5 @@ import (
 
 func TestMain(m *testing.M) {
 	disk.UseSynctestLocks()
-	kit.Main(m)
+	kit.MainInMemory(m)
 }

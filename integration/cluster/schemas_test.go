@@ -40,7 +40,11 @@ func numberedSchema(n int) sr.Schema {
 // Karapace 876: two schemas got one id.
 func TestConcurrentRegistrationsUnderKills(t *testing.T) {
 	t.Parallel()
-	const total, subjects = 1000, 50
+	const subjects = 50
+	total := 400
+	if kit.Long() {
+		total = 1000
+	}
 	c, registries := startRegistries(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 4*kit.ClusterTimeout)
 	defer cancel()

@@ -6,4 +6,4 @@ import (
 	"strandline/integration/kit"
 )
 
-func TestMain(m *testing.M) { kit.Main(m) }
+func TestMain(m *testing.M) { kit.MainInMemory(m) }

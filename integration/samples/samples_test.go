@@ -27,7 +27,7 @@ import (
 	"strandline/integration/kit"
 )
 
-func TestMain(m *testing.M) { kit.Main(m) }
+func TestMain(m *testing.M) { kit.MainInMemory(m) }
 
 // Expected is a client's view of a sample.
 type Expected struct {
