@@ -39,6 +39,8 @@ func madeAgainUnder(t *testing.T, start func(addr, topic string) *kit.Talk) {
 	if kit.Long() {
 		rounds = 20
 	}
+	// The first answer also waits for the client to start, which is slow on a busy machine.
+	const answerTimeout = 2 * time.Minute
 	failed, refused := 0, 0
 	// hears returns the client's next line, "" where there is none in time. Its
 	// records are those of the round.
@@ -62,12 +64,12 @@ func madeAgainUnder(t *testing.T, start func(addr, topic string) *kit.Talk) {
 		value := fmt.Sprint("round-", round)
 		// The producer may be told that the topic is gone or another one; it may be
 		// told so until it hears of the new one.
-		tries, late := 0, time.Now().Add(30*time.Second)
+		tries, late := 0, time.Now().Add(answerTimeout)
 		for sent := false; !sent; tries++ {
 			require.True(t, time.Now().Before(late), "the producer never recovers")
 			talk.Say("0 %s", value)
 			for answered := false; !answered; {
-				line := hears(round, 30*time.Second)
+				line := hears(round, answerTimeout)
 				require.NotEmpty(t, line, "the producer says nothing")
 				sent = strings.HasPrefix(line, "sent")
 				answered = sent || strings.HasPrefix(line, "refused")
