@@ -13,19 +13,20 @@ LDFLAGS := -s -w -X main.version=$(EXACT) -X main.commit=$(COMMIT)
 TESTFLAGS ?=
 PREFIX ?= /usr/local
 # Tests and the linter compile as `build` does, so all three share the build cache.
-STATIC = CGO_ENABLED=0 GOFLAGS='$(shell $(GO) env GOFLAGS) -trimpath'
+# No binary here keeps debug information, so the compiler need not write it.
+STATIC = CGO_ENABLED=0 GOFLAGS='-gcflags=all=-dwarf=false $(shell $(GO) env GOFLAGS) -trimpath'
 
-.PHONY: help build build-table test-table test-long-table bench-table install check-release release dependencies image chart manifests run cluster test test-rest test-all test-deploy tools tools-deploy lint deadcode bench bench-tier bench-idle bench-partitions bench-mirror bench-bucket docs clean \
+.PHONY: help build build-table test-table test-long-table bench-table install check-release release dependencies image chart manifests run cluster test test-rest test-all test-deploy test-nightly tools tools-deploy lint deadcode bench bench-tier bench-idle bench-partitions bench-mirror bench-bucket docs clean \
   test-long test-long-upgrades test-long-cluster test-long-steady test-long-bucket-seeds test-long-queue-seeds test-long-mirror-seeds test-long-migration test-long-transactions test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak test-long-groups test-long-clients test-long-compaction test-long-security test-long-recovery test-long-operating test-long-bucket test-long-seeds test-long-scale test-long-brokers test-long-release test-long-helm test-long-terraform fuzz
 
 help: ## this list
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## /\t/' | expand -t 24
 
 build: ## bin/strandline, one static binary
-	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o $(BIN) ./cmd/strandline
+	$(STATIC) $(GO) build -ldflags '$(LDFLAGS)' -o $(BIN) ./cmd/strandline
 
 build-table: ## bin/strandline-table, which `strandline table` runs; a Go module of its own
-	CGO_ENABLED=0 $(GO) build -C table -trimpath -ldflags '$(LDFLAGS)' -o '$(abspath $(BIN))-table' .
+	$(STATIC) $(GO) build -C table -ldflags '$(LDFLAGS)' -o '$(abspath $(BIN))-table' .
 
 # An existing binary is not rebuilt, so `make build && sudo make install` needs no Go as root.
 # Without Go, it then installs the server alone.
@@ -104,13 +105,13 @@ run: build ## a broker in the foreground on ./data, with a directory as its tier
 cluster: build ## three brokers in the foreground on ./data/cluster; clients at localhost:9092, 9094 and 9096; SECURE=1 adds TLS, logins and ACLs
 	@exec $(SHELL) cmd/cluster.sh $(BIN)
 
-test: ## the quick loop, with only Go: format, vet, unit tests and a short run through each capability; TESTFLAGS=-race adds the race detector
+test: ## the quick loop, with only Go: format, unit tests and a smoke test of the binary; TESTFLAGS=-race adds the race detector
 	$(STATIC) $(GO) run ./integration/testrun quick $(TESTFLAGS)
 
-test-rest: tools ## the tests that make test leaves out; a missing tool is a failure
+test-rest: tools ## the integration suites, and the unit tests that need tools; a missing tool is a failure
 	STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) run ./integration/testrun rest $(TESTFLAGS)
 
-test-all: tools ## make test and make test-rest in one run, with the race detector
+test-all: tools ## make test, make test-rest and their nightly tests in one run, with the race detector
 	STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) run ./integration/testrun all -race $(TESTFLAGS)
 
 # The tests of table/ run the two binaries as make builds them.
@@ -123,7 +124,7 @@ tools: ## install what a Debian machine lacks: kcat, clients of Python and Node,
 	./integration/tools.sh
 
 test-deploy: tools tools-deploy ## the tests of Terraform, packages, container, Kubernetes and dashboards; some need root
-	$(STATIC) $(GO) run ./integration/testrun rest -tags=deploy -count=1 $(TESTFLAGS) ./integration/deploy
+	$(STATIC) $(GO) run ./integration/testrun deploy $(TESTFLAGS)
 
 tools-deploy: ## install the tools of test-deploy
 	./integration/deploy/tools.sh

@@ -1,40 +1,48 @@
 package main
 
-import "strings"
+import (
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+)
 
-// A set is the part of the tests that one run takes. Each test is in quick or in rest.
+// A set is the part of the tests that one run takes. Each test is in exactly one of quick,
+// rest, deploy and nightly. The first three are the gate, which a change must pass.
 type set string
 
 const (
-	quick set = "quick" // make test
-	rest  set = "rest"  // make test-rest
-	all   set = "all"   // make test-all
+	quick   set = "quick"   // make test
+	rest    set = "rest"    // make test-rest
+	deploy  set = "deploy"  // make test-deploy
+	nightly set = "nightly" // make test-nightly
+	all     set = "all"     // make test-all
 )
 
-// quickTests names the tests under integration/ that make test runs. They must need
-// only Go, and take seconds. Every other test under integration/ is in the rest. An
-// empty list stands for the whole package.
-var quickTests = map[string][]string{
-	"integration/archrules":   {},
-	"integration/kit":         {},
-	"integration/kit/distant": {},
-	"integration/kit/history": {},
-	"integration/kit/memnet":  {},
-	"integration/testrun":     {},
+// deployPackage has the tests of the set deploy. They are behind the build tag deploy.
+const deployPackage = "integration/deploy"
 
-	"integration/cluster":      {"TestKilledLeaderIsReplacedWithinItsSession", "TestCoordinatorsMove"},
-	"integration/compaction":   {"TestKilledWhileCompacting"},
-	"integration/crashes":      {"TestKill"},
-	"integration/process":      {"TestCommandLine", "TestProduceAndConsumeFromTheCommandLine", "TestReadyLineAndFile", "TestTermUnderLoad"},
-	"integration/protocol":     {"TestWalk", "TestTopics", "TestConfigs", "TestGroups", "TestProducersAfterRestart"},
-	"integration/samples":      {"TestOpenSamples"},
-	"integration/tier":         {"TestTieredHistoryOutlivesRestarts", "TestLookupsAroundTheSeam", "TestTimeAndSizeHoldTogether", "TestCompactionInTheTierIsShown"},
-	"integration/transactions": {"TestReadersStopAtAnOpenTransaction", "TestTxnCommands"},
+// quickSuites are the packages under integration/ that make test runs. They must need
+// only Go, and take seconds.
+var quickSuites = []string{
+	"integration/archrules",
+	"integration/kit",
+	"integration/kit/distant",
+	"integration/kit/history",
+	"integration/kit/memnet",
+	"integration/kit/mirrorcheck",
+	"integration/smoke",
+	"integration/testrun",
 }
 
-// toolTests names the unit tests that need more than Go. They are in the rest, and every
-// other unit test is quick.
-var toolTests = map[string][]string{
+// A table names tests by package. An entry is a test, or a pattern for its subtests
+// such as TestStores/(a|b).
+type table map[string][]string
+
+// toolTests names the unit tests that need more than Go, git and make. They are in the
+// rest, and every other unit test is quick, unless nightlyTests has it.
+var toolTests = table{
+	"server/console/records":   {"TestJQAgreesWithAFieldSearch"},
 	"tiering/objstore/drivers": {"TestOnSeaweedFS", "TestOnMinIO", "TestOnVersity", "TestOnGarage", "TestOnFakeGCS", "TestOnAzurite"},
 	"tiering/segmentobject":    {"TestThroughMinIO"},
 }
@@ -43,17 +51,58 @@ var toolTests = map[string][]string{
 // returns false if the set has none there.
 func (s set) filter(pkg string) (flags []string, found bool) {
 	pkg = strings.TrimPrefix(pkg, module)
-	table, tableSet := toolTests, rest
-	if strings.HasPrefix(pkg, "integration/") {
-		table, tableSet = quickTests, quick
+	home := homeOf(pkg)
+	tools := toolTests[pkg]
+	night := nightlyTests[pkg]
+	switch {
+	case s == all:
+		return nil, true
+	case s == nightly:
+		return selecting("-run", night), len(night) > 0
+	case s == home:
+		return selecting("-skip", slices.Concat(tools, night)), true
+	case s == rest:
+		return slices.Concat(selecting("-run", tools), selecting("-skip", night)), len(tools) > 0
+	default:
+		return nil, false
 	}
-	names, listed := table[pkg]
-	if s == all || len(names) == 0 {
-		return nil, s == all || listed == (s == tableSet)
+}
+
+// homeOf returns the set of a package's tests that no table names.
+func homeOf(pkg string) set {
+	switch {
+	case pkg == deployPackage:
+		return deploy
+	case strings.HasPrefix(pkg, "integration/") && !slices.Contains(quickSuites, pkg):
+		return rest
+	default:
+		return quick
 	}
-	flag := "-skip"
-	if s == tableSet {
-		flag = "-run"
+}
+
+// selecting returns -run or -skip with a pattern for the entries, or nothing without entries.
+func selecting(flag string, entries []string) []string {
+	if len(entries) == 0 {
+		return nil
 	}
-	return []string{flag + "=^(" + strings.Join(names, "|") + ")$"}, true
+	var patterns []string
+	for _, entry := range entries {
+		patterns = append(patterns, "^"+strings.ReplaceAll(entry, "/", "$/^")+"$")
+	}
+	return []string{flag + "=" + strings.Join(patterns, "|")}
+}
+
+// unmatched returns the entries that match none of the tests that ran, whose keys are
+// "PACKAGE TEST". After a subtest is renamed, its entry would leave it in the gate.
+func unmatched(tests table, ran map[string]float64) (entries []string) {
+	names := slices.Collect(maps.Keys(ran))
+	for _, pkg := range slices.Sorted(maps.Keys(tests)) {
+		for _, entry := range tests[pkg] {
+			pattern := regexp.MustCompile("^" + module + pkg + " " + entry + "$")
+			if !slices.ContainsFunc(names, pattern.MatchString) {
+				entries = append(entries, pkg+" "+entry)
+			}
+		}
+	}
+	return entries
 }

@@ -10,13 +10,14 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+// has reports whether the set runs a top-level test, or some of its subtests.
 func (s set) has(pkg, test string) bool {
 	flags, found := s.filter(module + pkg)
-	if len(flags) == 0 {
-		return found
+	for _, f := range flags {
+		flag, pattern, _ := strings.Cut(f, "=")
+		found = found && regexp.MustCompile(pattern).MatchString(test) == (flag == "-run")
 	}
-	flag, pattern, _ := strings.Cut(flags[0], "=")
-	return regexp.MustCompile(pattern).MatchString(test) == (flag == "-run")
+	return found
 }
 
 func TestEachTestIsInOneSet(t *testing.T) {
@@ -25,23 +26,38 @@ func TestEachTestIsInOneSet(t *testing.T) {
 		want      set
 	}{
 		{"broker/new", "TestNew", quick},
-		{"tiering/segmentobject", "TestNew", quick},
-		{"tiering/segmentobject", "TestThroughMinIO", rest},
+		{"tiering/objstore/drivers", "TestNew", quick},
+		{"tiering/objstore/drivers", "TestOnMinIO", rest},
+		{"tiering/objstore/drivers", "TestOnMinIOAgain", quick},
+		{"tiering/objstore/drivers", "TestOnGarage", nightly},
 		{"integration/new", "TestNew", rest},
 		{"integration/archrules", "TestNew", quick},
-		{"integration/protocol", "TestGroups", quick},
-		{"integration/protocol", "TestGroupsSurviveCompaction", rest},
-		{"integration/clients", "TestGroups", rest},
+		{"integration/smoke", "TestNew", quick},
+		{"integration/protocol", "TestGroups", rest},
+		{"integration/deploy", "TestKubernetes", deploy},
 	} {
-		for _, s := range []set{quick, rest, all} {
+		for _, s := range []set{quick, rest, deploy, nightly, all} {
 			require.Equal(t, s == c.want || s == all, s.has(c.pkg, c.test), "%s in %s", c, s)
 		}
 	}
 }
 
+func TestAnEntryMatchesWholeNames(t *testing.T) {
+	require.Equal(t, []string{"-skip=^TestA$|^TestB$/^(x|y)$"}, selecting("-skip", []string{"TestA", "TestB/(x|y)"}))
+}
+
+func TestAnEntryWithoutATestIsFound(t *testing.T) {
+	tests := table{"p": {"TestA", "TestB/(x|y)", "TestB/old"}}
+	ran := map[string]float64{module + "p TestA": 0, module + "p TestB": 0, module + "p TestB/y": 0, module + "p TestB/older": 0}
+	require.Equal(t, []string{"p TestB/old"}, unmatched(tests, ran))
+}
+
 func TestTheTablesNameTestsThatExist(t *testing.T) {
-	for _, table := range []map[string][]string{quickTests, toolTests} {
-		for pkg, names := range table {
+	for _, pkg := range quickSuites {
+		require.DirExists(t, filepath.Join("../..", pkg))
+	}
+	for _, tests := range []table{toolTests, nightlyTests} {
+		for pkg, entries := range tests {
 			files, err := filepath.Glob(filepath.Join("../..", pkg, "*_test.go"))
 			require.NoError(t, err)
 			require.NotEmpty(t, files, pkg)
@@ -51,9 +67,10 @@ func TestTheTablesNameTestsThatExist(t *testing.T) {
 				require.NoError(t, err)
 				source = append(source, text...)
 			}
-			for _, name := range names {
+			for _, entry := range entries {
+				name, _, _ := strings.Cut(entry, "/")
 				if !strings.Contains(string(source), "\nfunc "+name+"(") {
-					t.Errorf("%s has no %s: correct sets.go", pkg, name)
+					t.Errorf("%s has no %s: correct sets.go or nightly.go", pkg, name)
 				}
 			}
 		}

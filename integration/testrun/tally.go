@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 )
 
 // event is a line of `go test -json`.
@@ -26,9 +27,11 @@ type event struct {
 
 // tally counts the results of several runs of go test, which may overlap.
 type tally struct {
-	out io.Writer
+	out          io.Writer
+	packageEnded chan struct{} // for reportWaits
 
 	mu                      sync.Mutex
+	expected                int // packages
 	passed, failed, skipped int
 	failures                []string // the name and first lines of each
 	forbiddenSkips          []string // the skipped tests that did not call kit.OnlyLong
@@ -44,10 +47,26 @@ type progress struct {
 	finished []string            // top-level tests with a result
 	ended    bool                // the process printed its closing PASS or FAIL
 	timedOut bool
+	running  bool
+	cached   bool // the results are those of an earlier run
 }
 
 func newTally(out io.Writer) *tally {
-	return &tally{out: out, longOnly: map[string]bool{}, packages: map[string]*progress{}, packageSeconds: map[string]float64{}, testSeconds: map[string]float64{}}
+	return &tally{
+		out:            out,
+		packageEnded:   make(chan struct{}, 1),
+		longOnly:       map[string]bool{},
+		packages:       map[string]*progress{},
+		packageSeconds: map[string]float64{},
+		testSeconds:    map[string]float64{},
+	}
+}
+
+// expect adds to the number of packages that the lines of progress count towards.
+func (t *tally) expect(packages int) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.expected += packages
 }
 
 // restartsMax is how often a package is started again after its process crashed.
@@ -55,8 +74,8 @@ const restartsMax = 2
 
 // test runs go test. A panic ends a package's process, so the tests that have no
 // result yet run in a new one. The run has failed, whatever their results are.
-func (t *tally) test(env, flags, packages []string) bool {
-	ok := t.run(env, slices.Concat(flags, packages))
+func (t *tally) test(env, flags, packages []string) (cpu time.Duration, ok bool) {
+	cpu, ok = t.run(env, slices.Concat(flags, packages))
 	for _, pkg := range packages {
 		for restarts := 0; ; restarts++ {
 			skip, crashed := t.crashed(pkg)
@@ -74,10 +93,11 @@ func (t *tally) test(env, flags, packages []string) bool {
 					skip += "|" + given
 				}
 			}
-			t.run(env, slices.Concat(flags, []string{"-skip=" + skip, pkg}))
+			more, _ := t.run(env, slices.Concat(flags, []string{"-skip=" + skip, pkg}))
+			cpu += more
 		}
 	}
-	return ok
+	return cpu, ok
 }
 
 // crashed reports whether a package's process ended among its tests, and returns a
@@ -92,16 +112,18 @@ func (t *tally) crashed(pkg string) (finished string, crashed bool) {
 	return "^(" + strings.Join(p.finished, "|") + ")$", true
 }
 
-func (t *tally) run(env, args []string) bool {
-	cmd := exec.Command("go", append([]string{"test", "-json", "-count=1", "-vet=off", "-timeout=30m"}, args...)...)
-	cmd.Env, cmd.Stderr = append(os.Environ(), env...), os.Stdout
+func (t *tally) run(env, args []string) (cpu time.Duration, ok bool) {
+	// The linter includes vet.
+	cmd := exec.Command("go", append([]string{"test", "-json", "-vet=off", "-timeout=30m"}, args...)...)
+	cmd.Env = append(os.Environ(), env...)
+	cmd.Stderr = os.Stdout
 	out, err := cmd.StdoutPipe()
 	if err == nil {
 		err = cmd.Start()
 	}
 	if err != nil {
 		fmt.Fprintln(t.out, err)
-		return false
+		return 0, false
 	}
 	lines := bufio.NewScanner(out)
 	lines.Buffer(nil, 16<<20)
@@ -112,7 +134,8 @@ func (t *tally) run(env, args []string) bool {
 		}
 		t.take(e)
 	}
-	return cmd.Wait() == nil
+	err = cmd.Wait()
+	return cpuTime(cmd), err == nil
 }
 
 func (t *tally) take(e event) {
@@ -132,10 +155,12 @@ func (t *tally) take(e event) {
 		}
 	case "run":
 		p.ended = false
+		p.running = true
 	case "output":
 		p.output[e.Test] = append(p.output[e.Test], e.Output)
 		p.ended = p.ended || e.Test == "" && (e.Output == "PASS\n" || e.Output == "FAIL\n")
 		p.timedOut = p.timedOut || strings.HasPrefix(e.Output, "panic: test timed out")
+		p.cached = p.cached || e.Test == "" && strings.HasSuffix(e.Output, "\t(cached)\n")
 	case "pass", "fail", "skip":
 		if e.Test == "" {
 			t.finishPackage(p, e)
@@ -184,8 +209,17 @@ func (t *tally) finishPackage(p *progress, e event) {
 		}
 	}
 	clear(p.output)
+	p.running = false
+	took := fmt.Sprintf("%.1f s", e.Elapsed)
+	if p.cached {
+		took = "cached"
+	}
 	if e.Action != "skip" {
-		fmt.Fprintf(t.out, "%-5s %s %.1f s\n", e.Action, e.Package, e.Elapsed)
+		fmt.Fprintf(t.out, "%-5s %s %s (%d of %d)\n", e.Action, e.Package, took, len(t.packageSeconds), t.expected)
+	}
+	select {
+	case t.packageEnded <- struct{}{}:
+	default:
 	}
 }
 

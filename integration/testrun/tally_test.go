@@ -3,6 +3,8 @@ package main
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -10,7 +12,8 @@ import (
 func TestAPanicHidesNoOtherTest(t *testing.T) {
 	var out strings.Builder
 	results := newTally(&out)
-	require.False(t, results.test(nil, nil, []string{"strandline/integration/testrun/testdata/panics"}))
+	_, ok := results.test(nil, nil, []string{"strandline/integration/testrun/testdata/panics"})
+	require.False(t, ok)
 	for _, want := range []string{"panic: in the test", "panic: in a goroutine", "an ordinary failure"} {
 		require.Contains(t, out.String(), want)
 	}
@@ -22,7 +25,28 @@ func TestAPanicHidesNoOtherTest(t *testing.T) {
 func TestOnlyTheSkipOfALongFormIsAllowed(t *testing.T) {
 	var out strings.Builder
 	results := newTally(&out)
-	require.True(t, results.test([]string{"STRANDLINE_LONG="}, nil, []string{"strandline/integration/testrun/testdata/skips"}), out.String())
+	cpu, ok := results.test([]string{"STRANDLINE_LONG="}, nil, []string{"strandline/integration/testrun/testdata/skips"})
+	require.True(t, ok, out.String())
+	require.Positive(t, cpu)
 	require.Equal(t, [2]int{0, 2}, [2]int{results.passed, results.skipped}, out.String())
 	require.Equal(t, []string{"strandline/integration/testrun/testdata/skips TestOther"}, results.forbiddenSkips)
+}
+
+func TestALongWaitIsReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var out strings.Builder
+		results := newTally(&out)
+		results.expect(2)
+		stop := results.reportWaits()
+		time.Sleep(silenceMax + time.Second)
+		results.take(event{Action: "run", Package: module + "a", Test: "TestA"})
+		results.take(event{Action: "output", Package: module + "b", Output: "ok  \tstrandline/b\t(cached)\n"})
+		results.take(event{Action: "pass", Package: module + "b"})
+		time.Sleep(silenceMax + time.Second)
+		stop()
+		require.Equal(t, `...   0 of 2 packages after 10 s; compiling
+pass  strandline/b cached (1 of 2)
+...   1 of 2 packages after 21 s; running a
+`, out.String())
+	})
 }

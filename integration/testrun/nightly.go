@@ -1,0 +1,8 @@
+package main
+
+// nightlyTests names the tests that only make test-nightly runs. A test of the log,
+// replication, the tier or transactions may be here only if a test in the gate catches
+// a planted bug of its kind.
+var nightlyTests = table{
+	"tiering/objstore/drivers": {"TestOnSeaweedFS", "TestOnVersity", "TestOnGarage"},
+}

@@ -1,0 +1,108 @@
+package main
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// A part is a group of packages that run in the same way.
+type part string
+
+const (
+	unitPart        part = "unit"        // without the race detector
+	racePart        part = "race"        // the unit tests that get the race detector
+	integrationPart part = "integration" // suites that mostly wait
+	simulationPart  part = "simulation"
+	clustersPart    part = "clusters"
+)
+
+// startsClusters names the packages that run last, one at a time. Their dozens of
+// processes would starve the other tests, and their elections need a processor within
+// a quarter of a second.
+func startsClusters(pkg string) bool {
+	return slices.Contains([]string{"cluster", "transactions", "operating", "console"}, strings.TrimPrefix(pkg, module+"integration/"))
+}
+
+// longest are the packages that start first, so that none of them runs alone at
+// the end.
+var longest = []string{"integration/clients", "integration/tier", "integration/protocol", "integration/compaction", "metadata/node", "tiering/objstore/drivers"}
+
+func longestFirst(packages []listed) []listed {
+	for _, name := range slices.Backward(longest) {
+		i := slices.IndexFunc(packages, func(p listed) bool { return p.ImportPath == module+name })
+		if i >= 0 {
+			packages = slices.Concat(packages[i:i+1], packages[:i], packages[i+1:])
+		}
+	}
+	return packages
+}
+
+// listed is a package as go list prints it.
+type listed struct {
+	ImportPath, Dir                    string
+	GoFiles, TestGoFiles, XTestGoFiles []string
+}
+
+// files returns the paths of the package's code and tests.
+func (p listed) files() (paths []string) {
+	for _, name := range slices.Concat(p.GoFiles, p.TestGoFiles, p.XTestGoFiles) {
+		paths = append(paths, filepath.Join(p.Dir, name))
+	}
+	return paths
+}
+
+// parts lists the packages that have tests of the set, by the part that runs them.
+func (r run) parts() (map[part][]string, error) {
+	packages, err := r.list()
+	if err != nil {
+		return nil, fmt.Errorf("go list: %w", err)
+	}
+	parts := map[part][]string{}
+	for _, p := range longestFirst(packages) {
+		_, found := r.set.filter(p.ImportPath)
+		if found && len(p.TestGoFiles)+len(p.XTestGoFiles) > 0 {
+			name := r.partOf(p)
+			parts[name] = append(parts[name], p.ImportPath)
+		}
+	}
+	return parts, nil
+}
+
+func (r run) partOf(p listed) part {
+	switch {
+	case p.ImportPath == module+"integration/simulation":
+		return simulationPart
+	case startsClusters(p.ImportPath):
+		return clustersPart
+	case strings.HasPrefix(p.ImportPath, module+"integration/"):
+		return integrationPart
+	case r.race && needsRaceDetector(p):
+		return racePart
+	default:
+		return unitPart
+	}
+}
+
+func (r run) list() (packages []listed, err error) {
+	tags := slices.DeleteFunc(slices.Clone(r.flags), func(f string) bool { return !strings.HasPrefix(f, "-tags=") })
+	cmd := exec.Command("go", slices.Concat([]string{"list", "-json=ImportPath,Dir,GoFiles,TestGoFiles,XTestGoFiles"}, tags, r.patterns)...)
+	cmd.Stderr = os.Stdout
+	out, err := cmd.Output()
+	if err != nil {
+		return nil, err
+	}
+	for decoder := json.NewDecoder(bytes.NewReader(out)); decoder.More(); {
+		var p listed
+		if err := decoder.Decode(&p); err != nil {
+			return nil, err
+		}
+		packages = append(packages, p)
+	}
+	return packages, nil
+}

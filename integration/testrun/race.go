@@ -1,0 +1,61 @@
+package main
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"os"
+	"slices"
+	"strings"
+)
+
+// sequential lists the costly packages that sharesMemory takes for concurrent ones, with the
+// reason why they are not. The race detector would only make them five times slower.
+// make test-long-seeds runs them with it.
+var sequential = map[string]string{
+	"broker/storage/cleaner": "its one goroutine is a test's, and watches the heap",
+	"schema/format":          "it has a mutex for its callers, and its tests start no goroutine",
+	"tiering/segmentobject":  "a test counts with an atomic",
+}
+
+// needsRaceDetector reports whether a package's code or tests may share memory between
+// goroutines. A file that cannot be read counts as one that does.
+func needsRaceDetector(p listed) bool {
+	if sequential[strings.TrimPrefix(p.ImportPath, module)] != "" {
+		return false
+	}
+	return slices.ContainsFunc(p.files(), func(path string) bool {
+		source, err := os.ReadFile(path)
+		return err != nil || sharesMemory(source)
+	})
+}
+
+// concurrentNames are the functions that start a goroutine, and the types that guard
+// memory against the goroutines of another package.
+var concurrentNames = []string{
+	"Go", "AfterFunc", "Parallel", "RunParallel", "NewServer", "NewTLSServer", "NewUnstartedServer",
+	"Mutex", "RWMutex", "WaitGroup", "Cond",
+}
+
+// sharesMemory reports whether a Go file starts a goroutine, or has a lock or an atomic.
+func sharesMemory(source []byte) bool {
+	file, err := parser.ParseFile(token.NewFileSet(), "", source, parser.SkipObjectResolution)
+	if err != nil {
+		return true
+	}
+	for node := range ast.Preorder(file) {
+		switch n := node.(type) {
+		case *ast.GoStmt:
+			return true
+		case *ast.ImportSpec:
+			if n.Path.Value == `"sync/atomic"` {
+				return true
+			}
+		case *ast.SelectorExpr:
+			if slices.Contains(concurrentNames, n.Sel.Name) {
+				return true
+			}
+		}
+	}
+	return false
+}

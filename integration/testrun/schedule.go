@@ -1,0 +1,164 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// test has two phases. In each, tests that compute run beside tests that wait.
+func (r run) test() bool {
+	parts, err := r.parts()
+	if err != nil {
+		fmt.Println("FAIL:", err)
+		return false
+	}
+	for _, packages := range parts {
+		r.tally.expect(len(packages))
+	}
+	dir, err := os.MkdirTemp("", "strandline-bin-")
+	if err != nil {
+		fmt.Println("FAIL:", err)
+		return false
+	}
+	defer os.RemoveAll(dir)
+	binary := filepath.Join(dir, "strandline")
+	built := sync.OnceValue(func() bool { return r.buildServer(binary) })
+
+	var failed atomic.Bool
+	runPart := func(name part, test func(job) bool) {
+		if len(parts[name]) == 0 {
+			return
+		}
+		start := time.Now()
+		word := "ok"
+		if !test(job{part: name, packages: parts[name]}) {
+			word = "FAIL"
+			failed.Store(true)
+		}
+		fmt.Printf("%-5s %s: %.0f s, %.0f CPU s\n", word, name, time.Since(start).Seconds(), r.costs.of(name).Seconds())
+	}
+	withServers := func(width int) func(job) bool {
+		return func(j job) bool {
+			j.env = []string{"TEST_STRANDLINE_BINARY=" + binary}
+			j.flags = []string{"-count=1"} // the cache does not know the binary
+			return built() && r.each(width, j)
+		}
+	}
+	var computing sync.WaitGroup
+	computing.Go(func() {
+		runPart(racePart, r.unitWithRace)
+		runPart(unitPart, r.unit)
+	})
+	runPart(integrationPart, withServers(2))
+	computing.Wait()
+	computing.Go(func() { runPart(simulationPart, r.simulation) })
+	runPart(clustersPart, withServers(1))
+	computing.Wait()
+	return !failed.Load()
+}
+
+// A job is packages with what go test needs for them.
+type job struct {
+	part       part
+	env, flags []string
+	packages   []string
+}
+
+func (r run) buildServer(binary string) bool {
+	cmd := exec.Command("go", "build", "-tags", "steps", "-ldflags=-w", "-o", binary, "strandline/cmd/strandline")
+	cmd.Stdout = os.Stdout
+	cmd.Stderr = os.Stdout
+	err := cmd.Run()
+	r.costs.add(integrationPart, "the server's binary", cpuTime(cmd))
+	return err == nil
+}
+
+// simulation only computes, so it gets half the processors while the clusters wait.
+// Its build has the planted bugs, which stay off except in the test that looks for them.
+func (r run) simulation(j job) bool {
+	half := max(1, runtime.GOMAXPROCS(0)/2)
+	j.flags = []string{"-count=1", "-tags=planted", fmt.Sprint("-parallel=", half)}
+	return r.each(1, j)
+}
+
+func (r run) unitWithRace(j job) bool {
+	if _, err := exec.LookPath(cCompiler()); err != nil {
+		fmt.Println("race: no C compiler found, the race detector is off")
+		return r.unit(j)
+	}
+	// By default the race detector sleeps for a second at the end of each package.
+	// It also remaps its memory for each large allocation, which costs page faults.
+	j.env = []string{"CGO_ENABLED=1", "GORACE=atexit_sleep_ms=0 clear_shadow_mmap_threshold=16777216 " + os.Getenv("GORACE")}
+	j.flags = []string{"-race"}
+	return r.unit(j)
+}
+
+func cCompiler() string {
+	if cc := os.Getenv("CC"); cc != "" {
+		return cc
+	}
+	return "gcc"
+}
+
+// unit runs unit tests with -short, which cuts the seeded loops. make test-long-seeds
+// runs them whole.
+func (r run) unit(j job) bool {
+	j.flags = append(j.flags, "-short")
+	if r.set != quick {
+		j.flags = append(j.flags, "-count=1") // the cache does not know the tools
+	}
+	// The packages that run whole share one go test, which compiles their imports once.
+	whole := j
+	whole.packages = nil
+	divided := whole
+	for _, pkg := range j.packages {
+		if filter, _ := r.set.filter(pkg); filter == nil {
+			whole.packages = append(whole.packages, pkg)
+		} else {
+			divided.packages = append(divided.packages, pkg)
+		}
+	}
+	ok := len(whole.packages) == 0 || r.goTest(whole)
+	return r.each(1, divided) && ok
+}
+
+// each gives every package a go test with its own filter, and runs width at a time.
+func (r run) each(width int, j job) bool {
+	var failed atomic.Bool
+	var running sync.WaitGroup
+	places := make(chan struct{}, width)
+	for _, pkg := range j.packages {
+		places <- struct{}{}
+		running.Go(func() {
+			defer func() { <-places }()
+			filter, _ := r.set.filter(pkg)
+			one := j
+			one.flags = slices.Concat(j.flags, filter)
+			one.packages = []string{pkg}
+			if !r.goTest(one) {
+				failed.Store(true)
+			}
+		})
+	}
+	running.Wait()
+	return !failed.Load()
+}
+
+// goTest runs a job in one go test, and notes its cost.
+func (r run) goTest(j job) bool {
+	cpu, ok := r.tally.test(j.env, slices.Concat(j.flags, r.flags), j.packages)
+	suite := strings.TrimPrefix(j.packages[0], module)
+	if len(j.packages) > 1 {
+		suite = fmt.Sprintf("%d packages of the part %s", len(j.packages), j.part)
+	}
+	r.costs.add(j.part, suite, cpu)
+	return ok
+}
