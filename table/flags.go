@@ -135,7 +135,9 @@ func (p *warehouseFlags) open(ctx context.Context, c *client.Flags, readOnly boo
 func (p *warehouseFlags) openStore(ctx context.Context, url string, timeout time.Duration, readOnly bool) (objstore.Store, error) {
 	driver, guard := drivers.ConfigOf(p.store, nil, nil), objstore.DefaultGuardConfig()
 	// Few attempts suffice: the copier retries each step itself, and logs that it waits.
-	driver.URL, driver.RequestTimeout, guard.Attempts = url, min(driver.RequestTimeout, timeout), 2
+	driver.URL = url
+	driver.RequestTimeout = min(driver.RequestTimeout, timeout)
+	guard.Attempts = 2
 	driver.ReadOnly = readOnly
 	store, err := drivers.OpenGuarded(ctx, driver, guard)
 	if err != nil {

@@ -175,7 +175,10 @@ func showProgress(ctx context.Context, bar *progress.Bar, stats []*copier.Stats)
 		done := true
 		for _, s := range stats {
 			left := s.Remaining.Load()
-			records, bytes, offsets, remaining = records+s.Records.Load(), bytes+s.Bytes.Load(), offsets+s.Offsets.Load(), remaining+max(left, 0)
+			records = records + s.Records.Load()
+			bytes = bytes + s.Bytes.Load()
+			offsets = offsets + s.Offsets.Load()
+			remaining = remaining + max(left, 0)
 			done = done && left == 0
 		}
 		if done {

@@ -142,7 +142,9 @@ func (c *Flags) setSecurity(values map[string]string) (err error) {
 	if c.security, err = clientauth.Parse(values); err != nil {
 		return usage.Errorf("--command-config %s: %w", strings.Join(slices.Compact(slices.Sorted(maps.Values(c.fileOf))), ", "), err)
 	}
-	c.security.ClientID, c.security.Name, c.security.Flag = defaultClientID, "this command", "--command-config"
+	c.security.ClientID = defaultClientID
+	c.security.Name = "this command"
+	c.security.Flag = "--command-config"
 	c.adminToken = values["admin.token"]
 	return nil
 }

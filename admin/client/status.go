@@ -106,7 +106,9 @@ func firstStatusResponse(ctx context.Context, seeds []kmsg.Requestor, path strin
 			if lacks {
 				failed = r.err
 			}
-			answered, stale, failed = answered+1, cmp.Or(stale, r.response), cmp.Or(failed, r.err)
+			answered = answered + 1
+			stale = cmp.Or(stale, r.response)
+			failed = cmp.Or(failed, r.err)
 		case <-slow:
 		case <-ctx.Done():
 			answered, failed = len(seeds), ctx.Err()

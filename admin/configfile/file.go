@@ -71,7 +71,9 @@ func readSettings(name string, parse func(string) ([]setting, error)) ([]setting
 func parseProperties(text string) ([]setting, error) {
 	loader := properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}
 	var settings []setting
-	entry, first, swallowed := "", 0, ""
+	entry := ""
+	first := 0
+	swallowed := ""
 	for i, line := range strings.Split(text+"\n", "\n") {
 		line = strings.TrimSpace(line)
 		if entry == "" {

@@ -28,7 +28,9 @@ func Fetch(ctx context.Context, conn *client.Connection, t kadm.TopicDetail, iso
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: t.Topic, TopicID: t.ID}}
 	for _, part := range parts {
 		p := kmsg.NewFetchRequestTopicPartition()
-		p.Partition, p.FetchOffset, p.PartitionMaxBytes = part.Partition, part.Offset, part.BytesMax
+		p.Partition = part.Partition
+		p.FetchOffset = part.Offset
+		p.PartitionMaxBytes = part.BytesMax
 		req.Topics[0].Partitions = append(req.Topics[0].Partitions, p)
 	}
 	resp, err := req.RequestWith(ctx, conn.Broker(int(t.Partitions[parts[0].Partition].Leader)))

@@ -59,7 +59,10 @@ func NewJSONRecord(r DisplayRecord) jsonRecord {
 	j := jsonRecord{Partition: r.Partition, Offset: r.Offset, Timestamp: r.Timestamp.UnixMilli(), Headers: []jsonHeader{}, DeliveryCount: r.DeliveryCount()}
 	j.Key, j.KeyBase64 = r.KeyDecoding.jsonValue(r.Key)
 	j.Value, j.ValueBase64 = r.ValueDecoding.jsonValue(r.Value)
-	j.KeySchemaID, j.KeyError, j.ValueSchemaID, j.ValueError = r.KeyDecoding.SchemaID, r.KeyDecoding.Reason, r.ValueDecoding.SchemaID, r.ValueDecoding.Reason
+	j.KeySchemaID = r.KeyDecoding.SchemaID
+	j.KeyError = r.KeyDecoding.Reason
+	j.ValueSchemaID = r.ValueDecoding.SchemaID
+	j.ValueError = r.ValueDecoding.Reason
 	j.KeyMessage, j.ValueMessage = r.KeyDecoding.Message, r.ValueDecoding.Message
 	for _, h := range r.Headers {
 		v, isBase64 := textOrBase64(h.Value)

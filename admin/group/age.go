@@ -215,14 +215,18 @@ func fetchRecordAges(ctx context.Context, leader kmsg.Requestor, topics kadm.Top
 // newRecordAgeFetchRequest builds a Fetch request with at most one probe per partition, because a Fetch can list a partition only once.
 func newRecordAgeFetchRequest(topics kadm.TopicDetails, probes []*recordAgeProbe) (*kmsg.FetchRequest, map[topicPartition]*recordAgeProbe) {
 	req, asked := kmsg.NewPtrFetchRequest(), map[topicPartition]*recordAgeProbe{}
-	req.MinBytes, req.MaxBytes, req.MaxWaitMillis = 1, MaxAgeProbes*agePartitionBytes, int32(ageFetchWait.Milliseconds())
+	req.MinBytes = 1
+	req.MaxBytes = MaxAgeProbes * agePartitionBytes
+	req.MaxWaitMillis = int32(ageFetchWait.Milliseconds())
 	for _, p := range probes {
 		if asked[p.topicPartition] != nil {
 			continue
 		}
 		asked[p.topicPartition] = p
 		part := kmsg.NewFetchRequestTopicPartition()
-		part.Partition, part.FetchOffset, part.PartitionMaxBytes = p.partition, p.next, agePartitionBytes
+		part.Partition = p.partition
+		part.FetchOffset = p.next
+		part.PartitionMaxBytes = agePartitionBytes
 		i := slices.IndexFunc(req.Topics, func(t kmsg.FetchRequestTopic) bool { return t.Topic == p.topic })
 		if i < 0 {
 			i, req.Topics = len(req.Topics), append(req.Topics, kmsg.FetchRequestTopic{Topic: p.topic, TopicID: topics[p.topic].ID})

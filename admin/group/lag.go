@@ -211,7 +211,10 @@ func (d *Group) addOffsets(commits kadm.OffsetResponses, ends kadm.ListedOffsets
 			o.setCommit(commits.Lookup(t.Topic, p))
 			o.setLogEndAndLag(ends.Lookup(t.Topic, p))
 			if m := readers[t.Topic][p]; m != nil {
-				o.MemberID, o.InstanceID, o.ClientID, o.Host = &m.MemberID, m.InstanceID, &m.ClientID, &m.Host
+				o.MemberID = &m.MemberID
+				o.InstanceID = m.InstanceID
+				o.ClientID = &m.ClientID
+				o.Host = &m.Host
 			}
 			if !o.Committed.OK && o.MemberID == nil && o.Error == "" {
 				continue // neither committed nor assigned

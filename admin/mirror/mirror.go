@@ -73,12 +73,16 @@ func Sum(topics []mirror.TopicStatus) (sum Totals) {
 	states, unknown := map[mirror.TopicState]int{}, false
 	for _, t := range topics {
 		states[t.State]++
-		sum.Lag, sum.LagSeconds, unknown = sum.Lag+t.Lag, max(sum.LagSeconds, t.LagSeconds), unknown || t.Lag < 0
+		sum.Lag = sum.Lag + t.Lag
+		sum.LagSeconds = max(sum.LagSeconds, t.LagSeconds)
+		unknown = unknown || t.Lag < 0
 	}
 	if unknown {
 		sum.Lag, sum.LagSeconds = -1, -1
 	}
-	sum.CaughtUp, sum.Waiting, sum.Stopped = states[mirror.TopicCaughtUp], states[mirror.TopicWaiting], states[mirror.TopicStopped]
+	sum.CaughtUp = states[mirror.TopicCaughtUp]
+	sum.Waiting = states[mirror.TopicWaiting]
+	sum.Stopped = states[mirror.TopicStopped]
 	return sum
 }
 

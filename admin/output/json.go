@@ -47,7 +47,9 @@ func IsIndentableJSON(b []byte) bool {
 	if b = bytes.TrimSpace(b); len(b) == 0 || b[0] != '{' && b[0] != '[' || !json.Valid(b) {
 		return false
 	}
-	depth, spaces, quoted := 0, 0, false
+	depth := 0
+	spaces := 0
+	quoted := false
 	for i := 0; i < len(b); i++ {
 		switch c := b[i]; {
 		case c == '\\':

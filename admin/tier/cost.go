@@ -50,7 +50,9 @@ func FormatCostEstimate(e *billing.Estimate) Bill {
 		if billing.IsBilledByBytes(l.Item) {
 			amount, per = output.SizeText, "GiB"
 		}
-		counted, projected, cost := amount(int64(l.SinceStart)), amount(roundToThreeDigits(l.PerMonth)), output.Dollars(l.DollarsPerMonth)
+		counted := amount(int64(l.SinceStart))
+		projected := amount(roundToThreeDigits(l.PerMonth))
+		cost := output.Dollars(l.DollarsPerMonth)
 		if l.Item == billing.Storage {
 			counted, projected = "-", amount(int64(l.PerMonth))
 		} else if e.ObservedSeconds == 0 {

@@ -54,7 +54,9 @@ func List(ctx context.Context, c *client.Flags, withSizes bool) (l Listing, err 
 			remote, l.RemoteErr = remoteSizes(ctx, c, adm)
 		default:
 			local, remote = sizesByTopicName(topics, sizes.Local), sizesByTopicName(topics, sizes.Remote)
-			l.LocalErr, l.RemoteErr, l.Unanswered = err, err, sizes.Unanswered
+			l.LocalErr = err
+			l.RemoteErr = err
+			l.Unanswered = sizes.Unanswered
 		}
 		return nil
 	})

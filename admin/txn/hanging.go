@@ -52,7 +52,9 @@ func openTxns(ctx context.Context, conn *client.Connection, partitions kadm.Topi
 		TopicPartition
 		offset int64
 	}
-	filter, affected, seen := kmsg.NewListTransactionsRequest(), kadm.TopicsSet{}, map[start]bool{}
+	filter := kmsg.NewListTransactionsRequest()
+	affected := kadm.TopicsSet{}
+	seen := map[start]bool{}
 	for _, p := range before {
 		filter.ProducerIDFilters = append(filter.ProducerIDFilters, p.ProducerID)
 		affected.Add(p.Topic, p.Partition)

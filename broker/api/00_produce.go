@@ -62,7 +62,9 @@ func (p *produceState) returnToPool() {
 	}
 	clear(p.pendingAcks)
 	p.pendingAcks = p.pendingAcks[:0]
-	p.failed, p.holding, p.h = false, false, nil
+	p.failed = false
+	p.holding = false
+	p.h = nil
 	// The request's records and strings point into a frame that has been released.
 	clear(p.req.Topics[:cap(p.req.Topics)])
 	p.req.TransactionID, p.txn = nil, nil

@@ -127,7 +127,9 @@ func (p *produceState) awaitForwardedResults(ctx context.Context) error {
 			p.h.setProduceError(result, partition.ErrNotLeader)
 		default:
 			result.ErrorCode, result.ErrorMessage = r.Code, r.Message
-			result.BaseOffset, result.LogAppendTime, result.LogStartOffset = r.BaseOffset, r.LogAppendTime, r.LogStartOffset
+			result.BaseOffset = r.BaseOffset
+			result.LogAppendTime = r.LogAppendTime
+			result.LogStartOffset = r.LogStartOffset
 		}
 	}
 	return nil

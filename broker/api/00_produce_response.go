@@ -50,7 +50,10 @@ func (p *produceState) addLeaderHint(t *kmsg.ProduceResponseTopic, result *kmsg.
 	}
 	if e, ok := endpointOf(img, leader, p.call.Listener); ok {
 		b := kmsg.NewProduceResponseBroker()
-		b.NodeID, b.Host, b.Port, b.Rack = e.id, e.host, e.port, e.rack
+		b.NodeID = e.id
+		b.Host = e.host
+		b.Port = e.port
+		b.Rack = e.rack
 		p.resp.Brokers = append(p.resp.Brokers, b)
 	}
 }

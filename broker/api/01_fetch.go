@@ -93,7 +93,9 @@ func (p *fetchPartition) readsRemote() bool {
 
 func (h *Handler) fetch(_ context.Context, c call, out *wire.Out) (DeferredResponse, error) {
 	f := fetchStatePool.Get().(*fetchState)
-	f.h, f.call, f.img = h, c, h.cfg.Cluster.Image()
+	f.h = h
+	f.call = c
+	f.img = h.cfg.Cluster.Image()
 	if err := h.decode(&c.Request, &f.req, false); err != nil {
 		f.returnToPool()
 		return nil, err
@@ -385,7 +387,9 @@ func (f *fetchState) dropUnauthorized() {
 		if p := &f.parts[i]; p.code == codeNone && !rights.May(access.Read, access.Topic, p.topic.Name) {
 			f.bytes -= p.result.Bytes
 			p.result.Release()
-			p.result, p.redirect, p.code = partition.ReadResult{}, nil, codeTopicAuthorizationFailed
+			p.result = partition.ReadResult{}
+			p.redirect = nil
+			p.code = codeTopicAuthorizationFailed
 		}
 	}
 }

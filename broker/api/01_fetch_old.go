@@ -146,7 +146,9 @@ func (f *fetchState) downConvertPartition(ctx context.Context, t *downConvertBuf
 		if err != nil || len(set) > 0 || t.stopped || next <= read.Offset || next >= p.result.HighWatermark {
 			return set, err
 		}
-		read.Offset, read.MaxBytes, read.MinOneBatch = next, max(p.maxBytes, t.reader.Size()), true
+		read.Offset = next
+		read.MaxBytes = max(p.maxBytes, t.reader.Size())
+		read.MinOneBatch = true
 		p.result.Release()
 		more, err := p.partition.ReadRemote(ctx, read)
 		if err != nil {

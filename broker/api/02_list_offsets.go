@@ -64,7 +64,9 @@ func (h *Handler) listOffsets(ctx context.Context, c call, req *kmsg.ListOffsets
 			case req.ReplicaID != debuggingReplica && h.shouldForward(c, topic, a.Partition):
 				p.ErrorCode = codeNotLeaderOrFollower
 				to := leaders.add(topic, a.Partition, p)
-				to.ReplicaID, to.IsolationLevel, to.TimeoutMillis = req.ReplicaID, req.IsolationLevel, forwardedRequestTimeoutMs(ctx)
+				to.ReplicaID = req.ReplicaID
+				to.IsolationLevel = req.IsolationLevel
+				to.TimeoutMillis = forwardedRequestTimeoutMs(ctx)
 				to.Topics = append(to.Topics, kmsg.ListOffsetsRequestTopic{Topic: asked.Topic, Partitions: asked.Partitions[j : j+1]})
 			case a.Timestamp >= 0:
 				slots <- struct{}{}
@@ -118,7 +120,9 @@ func (h *Handler) forwardListOffsets(ctx context.Context, version int16, leaders
 func emptyListOffsetsResult(index int32, code int16) kmsg.ListOffsetsResponseTopicPartition {
 	p := kmsg.NewListOffsetsResponseTopicPartition()
 	p.Partition, p.ErrorCode = index, code
-	p.Offset, p.Timestamp, p.LeaderEpoch = int64(cluster.NoOffset), -1, int32(cluster.NoLeaderEpoch)
+	p.Offset = int64(cluster.NoOffset)
+	p.Timestamp = -1
+	p.LeaderEpoch = int32(cluster.NoLeaderEpoch)
 	return p
 }
 
@@ -152,7 +156,9 @@ func (h *Handler) listOffset(ctx context.Context, req *kmsg.ListOffsetsRequest, 
 		p.ErrorCode = codeNotLeaderOrFollower
 		return
 	}
-	p.Offset, p.Timestamp, p.LeaderEpoch = int64(found.Offset), found.Timestamp, int32(found.LeaderEpoch)
+	p.Offset = int64(found.Offset)
+	p.Timestamp = found.Timestamp
+	p.LeaderEpoch = int32(found.LeaderEpoch)
 }
 
 // listOffsetsV0 answers one partition of ListOffsets version 0.

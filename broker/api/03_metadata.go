@@ -33,7 +33,10 @@ func (h *Handler) metadata(_ context.Context, c call, req *kmsg.MetadataRequest)
 	for _, b := range img.Brokers() {
 		if e, ok := endpointOn(b, c.Listener); ok && h.shouldListBroker(img, b, c.ClientID) {
 			m := kmsg.NewMetadataResponseBroker()
-			m.NodeID, m.Host, m.Port, m.Rack = e.id, e.host, e.port, e.rack
+			m.NodeID = e.id
+			m.Host = e.host
+			m.Port = e.port
+			m.Rack = e.rack
 			resp.Brokers = append(resp.Brokers, m)
 		}
 	}
@@ -168,13 +171,18 @@ func (h *Handler) creationPendingCode() int16 {
 
 func topicMetadataError(name *string, id [16]byte, code int16) kmsg.MetadataResponseTopic {
 	m := kmsg.NewMetadataResponseTopic()
-	m.Topic, m.TopicID, m.ErrorCode, m.AuthorizedOperations = name, id, code, operationsNotRequested
+	m.Topic = name
+	m.TopicID = id
+	m.ErrorCode = code
+	m.AuthorizedOperations = operationsNotRequested
 	return m
 }
 
 func (h *Handler) describeTopic(img *image.Image, t *image.Topic, c call, req *kmsg.MetadataRequest) kmsg.MetadataResponseTopic {
 	m := kmsg.NewMetadataResponseTopic()
-	m.Topic, m.TopicID, m.IsInternal = &t.Name, t.ID, t.Internal
+	m.Topic = &t.Name
+	m.TopicID = t.ID
+	m.IsInternal = t.Internal
 	m.AuthorizedOperations = operationsNotRequested
 	if req.IncludeTopicAuthorizedOperations {
 		m.AuthorizedOperations = h.authorizedOperations(c, topicOperations, access.Topic, t.Name)
@@ -184,7 +192,9 @@ func (h *Handler) describeTopic(img *image.Image, t *image.Topic, c call, req *k
 		q := &m.Partitions[i]
 		q.Partition, q.LeaderEpoch = int32(i), int32(p.LeaderEpoch)
 		q.Leader, q.ErrorCode = h.leaderForConn(c.Conn, img, p, h.advertisedLeader(c, img, t, int32(i)))
-		q.Replicas, q.ISR, q.OfflineReplicas = int32IDs(p.Replicas), int32IDs(p.ISR), offlineReplicas(img, p)
+		q.Replicas = int32IDs(p.Replicas)
+		q.ISR = int32IDs(p.ISR)
+		q.OfflineReplicas = offlineReplicas(img, p)
 	}
 	return m
 }

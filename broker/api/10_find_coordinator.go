@@ -62,7 +62,11 @@ func (h *Handler) findCoordinator(ctx context.Context, c call, req *kmsg.FindCoo
 			}
 		}
 		if req.Version < 4 {
-			resp.ErrorCode, resp.ErrorMessage, resp.NodeID, resp.Host, resp.Port = o.code, o.text, e.id, e.host, e.port
+			resp.ErrorCode = o.code
+			resp.ErrorMessage = o.text
+			resp.NodeID = e.id
+			resp.Host = e.host
+			resp.Port = e.port
 			break
 		}
 		resp.Coordinators = append(resp.Coordinators, kmsg.FindCoordinatorResponseCoordinator{

@@ -37,11 +37,15 @@ func (h *Handler) joinGroup(ctx context.Context, c call, req *kmsg.JoinGroupRequ
 		resp.Protocol = protocolName(req.Version, "")
 		return resp
 	}
-	resp.Generation, resp.ProtocolType, resp.Protocol = res.Generation, stringOrNil(res.ProtocolType), protocolName(req.Version, res.Protocol)
+	resp.Generation = res.Generation
+	resp.ProtocolType = stringOrNil(res.ProtocolType)
+	resp.Protocol = protocolName(req.Version, res.Protocol)
 	resp.LeaderID, resp.SkipAssignment = res.Leader, res.SkipAssignment
 	for _, m := range res.Members {
 		out := kmsg.NewJoinGroupResponseMember()
-		out.MemberID, out.InstanceID, out.ProtocolMetadata = m.MemberID, stringOrNil(m.InstanceID), m.Metadata
+		out.MemberID = m.MemberID
+		out.InstanceID = stringOrNil(m.InstanceID)
+		out.ProtocolMetadata = m.Metadata
 		resp.Members = append(resp.Members, out)
 	}
 	return resp

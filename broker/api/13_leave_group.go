@@ -41,7 +41,9 @@ func (h *Handler) leaveGroup(ctx context.Context, _ call, req *kmsg.LeaveGroupRe
 	default:
 		for _, m := range res.Members {
 			out := kmsg.NewLeaveGroupResponseMember()
-			out.MemberID, out.InstanceID, out.ErrorCode = m.MemberID, stringOrNil(m.InstanceID), codeOf(m.Err)
+			out.MemberID = m.MemberID
+			out.InstanceID = stringOrNil(m.InstanceID)
+			out.ErrorCode = codeOf(m.Err)
 			resp.Members = append(resp.Members, out)
 		}
 	}

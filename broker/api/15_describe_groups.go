@@ -47,10 +47,15 @@ func (h *Handler) describeGroups(ctx context.Context, c call, req *kmsg.Describe
 }
 
 func describeGroup(g *kmsg.DescribeGroupsResponseGroup, d group.Description) {
-	g.State, g.ProtocolType, g.Protocol = string(d.State), d.ProtocolType, d.Protocol
+	g.State = string(d.State)
+	g.ProtocolType = d.ProtocolType
+	g.Protocol = d.Protocol
 	for _, m := range d.Members {
 		out := kmsg.NewDescribeGroupsResponseGroupMember()
-		out.MemberID, out.InstanceID, out.ClientID, out.ClientHost = m.MemberID, stringOrNil(m.InstanceID), m.Client.ID, m.Client.Host
+		out.MemberID = m.MemberID
+		out.InstanceID = stringOrNil(m.InstanceID)
+		out.ClientID = m.Client.ID
+		out.ClientHost = m.Client.Host
 		out.ProtocolMetadata, out.MemberAssignment = m.Metadata, m.Assignment
 		g.Members = append(g.Members, out)
 	}

@@ -33,7 +33,9 @@ func (h *Handler) createTopics(ctx context.Context, c call, req *kmsg.CreateTopi
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		out := kmsg.NewCreateTopicsResponseTopic()
-		out.Topic, out.NumPartitions, out.ReplicationFactor = t.Topic, -1, -1
+		out.Topic = t.Topic
+		out.NumPartitions = -1
+		out.ReplicationFactor = -1
 		out.Configs = []kmsg.CreateTopicsResponseTopicConfig{} // null would mean that the client may not describe the configs
 		if count[t.Topic] > 1 {
 			if count[t.Topic] == duplicateNameAnswered {
@@ -138,7 +140,9 @@ func (h *Handler) fillCreatedTopicSettings(img *image.Image, out *kmsg.CreateTop
 		}
 		c := kmsg.NewCreateTopicsResponseTopicConfig()
 		c.Name, c.Value = v.Name, nullableValue(v.Value, v.Null)
-		c.ReadOnly, c.Source, c.IsSensitive = v.ReadOnly, int8(v.Source), v.Sensitive
+		c.ReadOnly = v.ReadOnly
+		c.Source = int8(v.Source)
+		c.IsSensitive = v.Sensitive
 		out.Configs = append(out.Configs, c)
 	}
 }

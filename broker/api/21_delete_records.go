@@ -33,7 +33,9 @@ func (h *Handler) deleteRecords(ctx context.Context, c call, req *kmsg.DeleteRec
 		}
 		for j := range asked.Partitions {
 			a, p := &asked.Partitions[j], &t.Partitions[j]
-			p.Partition, p.ErrorCode, p.LowWatermark = a.Partition, code, int64(cluster.NoOffset)
+			p.Partition = a.Partition
+			p.ErrorCode = code
+			p.LowWatermark = int64(cluster.NoOffset)
 			if code == codeNone && h.shouldForward(c, topic, a.Partition) {
 				p.ErrorCode = codeRequestTimedOut // if the leader does not answer, the records may still be deleted
 				to := leaders.add(topic, a.Partition, p)

@@ -84,7 +84,9 @@ func (h *Handler) configValues(c call, img *image.Image, asked *kmsg.DescribeCon
 func describeConfigValue(v config.Value, req *kmsg.DescribeConfigsRequest) kmsg.DescribeConfigsResponseResourceConfig {
 	c := kmsg.NewDescribeConfigsResponseResourceConfig()
 	c.Name, c.Value = v.Name, nullableValue(v.Value, v.Null)
-	c.ReadOnly, c.IsSensitive, c.Source = v.ReadOnly || config.IsMirrorStateKey(v.Name), v.Sensitive, kmsg.ConfigSource(v.Source)
+	c.ReadOnly = v.ReadOnly || config.IsMirrorStateKey(v.Name)
+	c.IsSensitive = v.Sensitive
+	c.Source = kmsg.ConfigSource(v.Source)
 	c.ConfigType = kmsg.ConfigType(v.Key.Type)
 	if req.IncludeDocumentation && v.Key.Doc != "" {
 		c.Documentation = &v.Key.Doc
@@ -92,7 +94,9 @@ func describeConfigValue(v config.Value, req *kmsg.DescribeConfigsRequest) kmsg.
 	if req.IncludeSynonyms {
 		for _, s := range v.Synonyms {
 			y := kmsg.NewDescribeConfigsResponseResourceConfigConfigSynonym()
-			y.Name, y.Value, y.Source = s.Name, nullableValue(s.Value, s.Null), kmsg.ConfigSource(s.Source)
+			y.Name = s.Name
+			y.Value = nullableValue(s.Value, s.Null)
+			y.Source = kmsg.ConfigSource(s.Source)
 			c.ConfigSynonyms = append(c.ConfigSynonyms, y)
 		}
 	}

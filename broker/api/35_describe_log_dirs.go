@@ -24,7 +24,9 @@ func (h *Handler) describeLogDirs(_ context.Context, _ call, req *kmsg.DescribeL
 	}
 	for _, d := range h.cfg.LogDirs.Describe() {
 		out := kmsg.NewDescribeLogDirsResponseDir()
-		out.Dir, out.TotalBytes, out.UsableBytes = d.Path, d.TotalBytes, d.UsableBytes
+		out.Dir = d.Path
+		out.TotalBytes = d.TotalBytes
+		out.UsableBytes = d.UsableBytes
 		out.IsCordoned = d.Cordoned
 		if d.Offline {
 			out.ErrorCode = codeKafkaStorageError
@@ -39,7 +41,10 @@ func (h *Handler) describeLogDirs(_ context.Context, _ call, req *kmsg.DescribeL
 				out.Topics = append(out.Topics, t)
 			}
 			p := kmsg.NewDescribeLogDirsResponseDirTopicPartition()
-			p.Partition, p.Size, p.OffsetLag, p.IsFuture = r.Partition, r.Bytes, r.Lag, r.Future
+			p.Partition = r.Partition
+			p.Size = r.Bytes
+			p.OffsetLag = r.Lag
+			p.IsFuture = r.Future
 			t := &out.Topics[len(out.Topics)-1]
 			t.Partitions = append(t.Partitions, p)
 		}

@@ -55,10 +55,14 @@ func (h *Handler) describeQuorum(_ context.Context, _ call, req *kmsg.DescribeQu
 }
 
 func fillQuorum(p *kmsg.DescribeQuorumResponseTopicPartition, q watch.Quorum) {
-	p.LeaderID, p.LeaderEpoch, p.HighWatermark = int32(q.Leader), int32(q.Epoch), int64(q.Committed)+1
+	p.LeaderID = int32(q.Leader)
+	p.LeaderEpoch = int32(q.Epoch)
+	p.HighWatermark = int64(q.Committed) + 1
 	for _, r := range q.Replicas {
 		state := kmsg.NewDescribeQuorumResponseTopicPartitionReplicaState()
-		state.ReplicaID, state.ReplicaDirectoryID, state.LogEndOffset = int32(r.Node), r.Directory, r.LogEnd
+		state.ReplicaID = int32(r.Node)
+		state.ReplicaDirectoryID = r.Directory
+		state.LogEndOffset = r.LogEnd
 		state.LastFetchTimestamp, state.LastCaughtUpTimestamp = r.FetchedMs, r.CaughtUpMs
 		if r.Voter {
 			p.CurrentVoters = append(p.CurrentVoters, state)
@@ -79,7 +83,9 @@ func (h *Handler) quorumNodes(q watch.Quorum) []kmsg.DescribeQuorumResponseNode 
 		n.NodeID = int32(r.Node)
 		for _, l := range h.voterListeners(r.Node) {
 			e := kmsg.NewDescribeQuorumResponseNodeListener()
-			e.Name, e.Host, e.Port = l.Name, l.Host, uint16(l.Port)
+			e.Name = l.Name
+			e.Host = l.Host
+			e.Port = uint16(l.Port)
 			n.Listeners = append(n.Listeners, e)
 		}
 		nodes = append(nodes, n)

@@ -43,7 +43,11 @@ func (h *Handler) describeCluster(ctx context.Context, c call, req *kmsg.Describ
 			continue
 		}
 		out := kmsg.NewDescribeClusterResponseBroker()
-		out.NodeID, out.Host, out.Port, out.Rack, out.IsFenced = e.id, e.host, e.port, e.rack, b.Fenced
+		out.NodeID = e.id
+		out.Host = e.host
+		out.Port = e.port
+		out.Rack = e.rack
+		out.IsFenced = b.Fenced
 		resp.Brokers = append(resp.Brokers, out)
 	}
 	return resp

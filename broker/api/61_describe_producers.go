@@ -32,7 +32,9 @@ func (h *Handler) describeProducers(ctx context.Context, c call, req *kmsg.Descr
 		t.Partitions = make([]kmsg.DescribeProducersResponseTopicPartition, len(asked.Partitions))
 		for j, n := range asked.Partitions {
 			p := &t.Partitions[j]
-			p.Partition, p.ErrorCode, p.ErrorMessage = n, bad.code, bad.text
+			p.Partition = n
+			p.ErrorCode = bad.code
+			p.ErrorMessage = bad.text
 			switch {
 			case bad.code != codeNone:
 			case h.shouldForward(c, topic, n) && h.advertisedLeader(c, img, topic, n) == cluster.BrokerID(h.cfg.Broker.NodeID):
@@ -68,8 +70,12 @@ func fillProducers(p *kmsg.DescribeProducersResponseTopicPartition, replica Part
 	}
 	for _, e := range entries {
 		a := kmsg.NewDescribeProducersResponseTopicPartitionActiveProducer()
-		a.ProducerID, a.ProducerEpoch, a.LastSequence = int64(e.ProducerID), int32(e.ProducerEpoch), e.LastSequence
-		a.LastTimestamp, a.CoordinatorEpoch, a.CurrentTxnStartOffset = e.LastTimestamp, e.CoordinatorEpoch, int64(e.CurrentTxnFirst)
+		a.ProducerID = int64(e.ProducerID)
+		a.ProducerEpoch = int32(e.ProducerEpoch)
+		a.LastSequence = e.LastSequence
+		a.LastTimestamp = e.LastTimestamp
+		a.CoordinatorEpoch = e.CoordinatorEpoch
+		a.CurrentTxnStartOffset = int64(e.CurrentTxnFirst)
 		p.ActiveProducers = append(p.ActiveProducers, a)
 	}
 }

@@ -22,7 +22,9 @@ func (h *Handler) describeTransactions(ctx context.Context, c call, req *kmsg.De
 		m, err := h.cfg.Transactions.Describe(ctx, id)
 		out := kmsg.DescribeTransactionsResponseTransactionState{TransactionalID: id, ErrorCode: h.txnErrorCode(id, err, true)}
 		if err == nil {
-			out.State, out.TimeoutMillis, out.StartTimestamp = m.State.String(), m.TimeoutMs, m.StartMs
+			out.State = m.State.String()
+			out.TimeoutMillis = m.TimeoutMs
+			out.StartTimestamp = m.StartMs
 			out.ProducerID, out.ProducerEpoch = int64(m.Producer.ID), int16(m.Producer.Epoch)
 			for _, t := range m.Topics() {
 				if !h.rights(c).MayList(access.Describe, access.Topic, t.Topic) {

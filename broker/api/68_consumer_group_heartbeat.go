@@ -69,7 +69,9 @@ func (h *Handler) consumerGroupHeartbeat(ctx context.Context, c call, req *kmsg.
 		resp.ErrorCode, resp.ErrorMessage = h.groupErrorCode(req.Key(), req.Group, err), new(messageOf(err))
 		return resp
 	}
-	resp.MemberID, resp.MemberEpoch, resp.HeartbeatIntervalMillis = &res.MemberID, res.MemberEpoch, int32(res.HeartbeatInterval.Milliseconds())
+	resp.MemberID = &res.MemberID
+	resp.MemberEpoch = res.MemberEpoch
+	resp.HeartbeatIntervalMillis = int32(res.HeartbeatInterval.Milliseconds())
 	if res.HasAssignment {
 		a := kmsg.NewConsumerGroupHeartbeatResponseAssignment()
 		for _, t := range res.Assignment {

@@ -67,10 +67,16 @@ const (
 )
 
 func describeConsumers(g *kmsg.ConsumerGroupDescribeResponseGroup, d consumer.Description) {
-	g.State, g.Epoch, g.AssignmentEpoch, g.AssignorName = string(d.State), d.Epoch, d.AssignmentEpoch, d.Assignor
+	g.State = string(d.State)
+	g.Epoch = d.Epoch
+	g.AssignmentEpoch = d.AssignmentEpoch
+	g.AssignorName = d.Assignor
 	for _, m := range d.Members {
 		out := kmsg.NewConsumerGroupDescribeResponseGroupMember()
-		out.MemberID, out.InstanceID, out.RackID, out.MemberEpoch = m.MemberID, stringOrNil(m.InstanceID), stringOrNil(m.RackID), m.Epoch
+		out.MemberID = m.MemberID
+		out.InstanceID = stringOrNil(m.InstanceID)
+		out.RackID = stringOrNil(m.RackID)
+		out.MemberEpoch = m.Epoch
 		out.ClientID, out.ClientHost = m.Client.ID, m.Client.Host
 		out.SubscribedTopics, out.SubscribedTopicRegex = m.SubscribedTopics, kmsg.StringPtr(m.SubscribedRegex)
 		out.Assignment.TopicPartitions, out.TargetAssignment.TopicPartitions = namedPartitions(m.Assigned), namedPartitions(m.Target)

@@ -102,18 +102,24 @@ func addPartitionsUpToLimit(img *image.Image, resp *kmsg.DescribeTopicPartitions
 
 func describePartition(img *image.Image, p *image.Partition, index int32) kmsg.DescribeTopicPartitionsResponseTopicPartition {
 	q := kmsg.NewDescribeTopicPartitionsResponseTopicPartition()
-	q.Partition, q.LeaderID, q.LeaderEpoch = index, int32(p.Leader), int32(p.LeaderEpoch)
+	q.Partition = index
+	q.LeaderID = int32(p.Leader)
+	q.LeaderEpoch = int32(p.LeaderEpoch)
 	if p.Leader == cluster.NoBroker {
 		q.ErrorCode = codeLeaderNotAvailable
 	}
-	q.Replicas, q.ISR, q.OfflineReplicas = int32IDs(p.Replicas), int32IDs(p.ISR), offlineReplicas(img, p)
+	q.Replicas = int32IDs(p.Replicas)
+	q.ISR = int32IDs(p.ISR)
+	q.OfflineReplicas = offlineReplicas(img, p)
 	q.EligibleLeaderReplicas, q.LastKnownELR = emptyIfNil(int32IDs(p.ELR)), emptyIfNil(int32IDs(p.LastKnownELR))
 	return q
 }
 
 func topicPartitionsError(name string, code int16) kmsg.DescribeTopicPartitionsResponseTopic {
 	t := kmsg.NewDescribeTopicPartitionsResponseTopic()
-	t.Topic, t.ErrorCode, t.AuthorizedOperations = &name, code, operationsNotRequested
+	t.Topic = &name
+	t.ErrorCode = code
+	t.AuthorizedOperations = operationsNotRequested
 	return t
 }
 

@@ -44,7 +44,9 @@ func (h *Handler) shareGroupHeartbeat(ctx context.Context, c call, req *kmsg.Sha
 		resp.ErrorCode, resp.ErrorMessage = h.groupErrorCode(req.Key(), req.GroupID, err), new(messageOf(err))
 		return resp
 	}
-	resp.MemberID, resp.MemberEpoch, resp.HeartbeatIntervalMillis = &res.MemberID, res.MemberEpoch, int32(res.HeartbeatInterval.Milliseconds())
+	resp.MemberID = &res.MemberID
+	resp.MemberEpoch = res.MemberEpoch
+	resp.HeartbeatIntervalMillis = int32(res.HeartbeatInterval.Milliseconds())
 	if res.HasAssignment {
 		resp.Assignment = &kmsg.ShareGroupHeartbeatResponseAssignment{}
 		for _, t := range res.Assignment {

@@ -59,7 +59,10 @@ func (h *Handler) mayDescribeShareTopics(c call, d share.Description) bool {
 }
 
 func describeShareMembers(g *kmsg.ShareGroupDescribeResponseGroup, d share.Description) {
-	g.GroupState, g.GroupEpoch, g.AssignmentEpoch, g.Assignor = string(d.State), d.Epoch, d.AssignmentEpoch, share.Assignor
+	g.GroupState = string(d.State)
+	g.GroupEpoch = d.Epoch
+	g.AssignmentEpoch = d.AssignmentEpoch
+	g.Assignor = share.Assignor
 	for _, m := range d.Members {
 		out := kmsg.ShareGroupDescribeResponseGroupMember{
 			MemberID: m.MemberID, RackID: stringOrNil(m.RackID), MemberEpoch: m.Epoch,

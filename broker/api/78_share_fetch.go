@@ -97,7 +97,9 @@ func (f *shareFetchState) planFetch(req *kmsg.ShareFetchRequest, order []cluster
 	if req.MaxBytes <= 0 {
 		f.fetch.Want.Records = 0
 	}
-	f.fetch.MinBytes, f.fetch.Draining, f.fetch.Attempt = min(int(req.MinBytes), maxBytes), f.call.Draining, f.recheckAndAcquire
+	f.fetch.MinBytes = min(int(req.MinBytes), maxBytes)
+	f.fetch.Draining = f.call.Draining
+	f.fetch.Attempt = f.recheckAndAcquire
 	for _, tp := range order {
 		p := f.partitionEntry(tp)
 		if p.code = p.refusal; p.code == codeNone && f.h.stoppedBeingAdvertisedLeader(&f.call, f.img, p.topic, tp.Partition) {

@@ -153,7 +153,9 @@ func groupByTopic(parts []*sharePartition) (topics [][]*sharePartition) {
 	for _, p := range parts {
 		i, ok := at[p.Topic]
 		if !ok {
-			i, at[p.Topic], topics = len(topics), len(topics), append(topics, nil)
+			i = len(topics)
+			at[p.Topic] = len(topics)
+			topics = append(topics, nil)
 		}
 		topics[i] = append(topics[i], p)
 	}

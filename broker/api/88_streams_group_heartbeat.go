@@ -42,7 +42,9 @@ func (h *Handler) streamsGroupHeartbeat(ctx context.Context, c call, req *kmsg.S
 		resp.ErrorCode, resp.ErrorMessage = h.groupErrorCode(req.Key(), req.Group, err), new(messageOf(err))
 		return resp
 	}
-	resp.MemberID, resp.MemberEpoch, resp.EndpointInformationEpoch = req.MemberID, res.MemberEpoch, res.EndpointEpoch
+	resp.MemberID = req.MemberID
+	resp.MemberEpoch = res.MemberEpoch
+	resp.EndpointInformationEpoch = res.EndpointEpoch
 	if res.MemberEpoch >= 0 {
 		resp.HeartbeatIntervalMillis = int32(res.Config.HeartbeatInterval.Milliseconds())
 		resp.TaskOffsetIntervalMillis, resp.AcceptableRecoveryLag = int32(res.Config.TaskOffsetInterval.Milliseconds()), res.Config.AcceptableRecoveryLag
@@ -56,7 +58,9 @@ func (h *Handler) streamsGroupHeartbeat(ctx context.Context, c call, req *kmsg.S
 		}
 	}
 	if a := res.Assignment; a != nil {
-		resp.ActiveTasks, resp.StandbyTasks, resp.WarmupTasks = taskIDs(a.Active), taskIDs(a.Standby), taskIDs(nil)
+		resp.ActiveTasks = taskIDs(a.Active)
+		resp.StandbyTasks = taskIDs(a.Standby)
+		resp.WarmupTasks = taskIDs(nil)
 	}
 	if res.Endpoints != nil {
 		resp.PartitionsByUserEndpoint = mapSlice(res.Endpoints, endpointPartitions)

@@ -40,7 +40,10 @@ func (h *Handler) streamsGroupDescribe(ctx context.Context, c call, req *kmsg.St
 			g.ErrorCode, g.ErrorMessage = codeTopicAuthorizationFailed, new("The group uses a topic that the client may not describe.")
 			return
 		}
-		g.State, g.Epoch, g.AssignmentEpoch, g.AssignorName = string(d.State), d.Epoch, d.AssignmentEpoch, new(streams.Assignor)
+		g.State = string(d.State)
+		g.Epoch = d.Epoch
+		g.AssignmentEpoch = d.AssignmentEpoch
+		g.AssignorName = new(streams.Assignor)
 		g.Topology = &kmsg.StreamsGroupDescribeResponseGroupTopology{Epoch: d.Topology.Epoch, Subtopologies: mapSlice(d.Topology.Subtopologies, subtopologyToWire)}
 		g.Members = mapSlice(d.Members, streamsMember)
 		if req.IncludeTopologyDescription {

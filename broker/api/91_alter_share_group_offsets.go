@@ -54,7 +54,9 @@ func (h *Handler) alterShareGroupOffsets(ctx context.Context, c call, req *kmsg.
 				code = codeInvalidRequest
 			case p.StartOffset > 0:
 				end := ends.lookUp(ctx, topic, p.Partition)
-				code, q.Start, q.SavedEpoch = end.ErrorCode, min(q.Start, cluster.Offset(end.Offset)), cluster.LeaderEpoch(end.LeaderEpoch)
+				code = end.ErrorCode
+				q.Start = min(q.Start, cluster.Offset(end.Offset))
+				q.SavedEpoch = cluster.LeaderEpoch(end.LeaderEpoch)
 			}
 			if code == codeNone {
 				queues = append(queues, group.StoredQueue{QueueKey: group.QueueKey{Topic: topic.ID, Partition: p.Partition}, Queue: q})
@@ -65,7 +67,9 @@ func (h *Handler) alterShareGroupOffsets(ctx context.Context, c call, req *kmsg.
 		resp.Topics = append(resp.Topics, out)
 	}
 	if err := h.changeShareOffsets(ctx, req.GroupID, func() error { return h.cfg.ShareGroups.ResetQueues(ctx, req.GroupID, queues) }); err != nil {
-		resp.ErrorCode, resp.ErrorMessage, resp.Topics = h.groupErrorCode(req.Key(), req.GroupID, err), new(messageOf(err)), nil
+		resp.ErrorCode = h.groupErrorCode(req.Key(), req.GroupID, err)
+		resp.ErrorMessage = new(messageOf(err))
+		resp.Topics = nil
 	}
 	return resp
 }

@@ -32,11 +32,15 @@ func (h *Handler) deleteShareGroupOffsets(ctx context.Context, c call, req *kmsg
 		return err
 	})
 	if err != nil {
-		resp.ErrorCode, resp.ErrorMessage, resp.Topics = h.groupErrorCode(req.Key(), req.GroupID, err), new(messageOf(err)), nil
+		resp.ErrorCode = h.groupErrorCode(req.Key(), req.GroupID, err)
+		resp.ErrorMessage = new(messageOf(err))
+		resp.Topics = nil
 	}
 	for i := range resp.Topics {
 		if t := &resp.Topics[i]; t.ErrorCode == codeNone && !had[t.TopicID] {
-			t.TopicID, t.ErrorCode, t.ErrorMessage = [16]byte{}, codeUnknownTopicOrPartition, new("There is no offset information to delete.")
+			t.TopicID = [16]byte{}
+			t.ErrorCode = codeUnknownTopicOrPartition
+			t.ErrorMessage = new("There is no offset information to delete.")
 		}
 	}
 	return resp

@@ -59,7 +59,9 @@ func setLeaderCandidates(elections []request.Election, topics []kmsg.ElectLeader
 			return false
 		}
 		for i, n := range nominees {
-			elections[i].Leader, elections[i].BrokerEpoch, elections[i].LeaderEpoch = n.Leader, n.BrokerEpoch, n.LeaderEpoch
+			elections[i].Leader = n.Leader
+			elections[i].BrokerEpoch = n.BrokerEpoch
+			elections[i].LeaderEpoch = n.LeaderEpoch
 		}
 		elections = elections[len(nominees):]
 	}

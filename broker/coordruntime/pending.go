@@ -45,7 +45,11 @@ type pendingTxns struct {
 	published openTxns
 }
 
-func (p *pendingTxns) reset() { p.open, p.keys, p.changed = openTxns{}, map[string]int{}, true }
+func (p *pendingTxns) reset() {
+	p.open = openTxns{}
+	p.keys = map[string]int{}
+	p.changed = true
+}
 
 // add loads one pending record from its database entry.
 func (p *pendingTxns) add(e store.Entry) error {

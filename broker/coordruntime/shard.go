@@ -208,7 +208,9 @@ func (s *shard) load() error {
 	if err := machine.Load(s.r.cfg.Now(), s.reader); err != nil {
 		return fmt.Errorf("loading the coordinator: %w", err)
 	}
-	s.machine, s.db, s.view.buf = machine, s.view.db, nil
+	s.machine = machine
+	s.db = s.view.db
+	s.view.buf = nil
 	s.phase.Store(servingPhase)
 	took := s.r.cfg.Now().Sub(began)
 	level := slog.LevelDebug
@@ -338,7 +340,8 @@ func (s *shard) dequeueEvents() {
 	q.Lock()
 	defer q.Unlock()
 	if s.ran == len(s.todo) {
-		s.todo, q.events, s.ran = q.events, s.todo[:0], 0
+		s.todo, q.events = q.events, s.todo[:0]
+		s.ran = 0
 	}
 	q.taken = len(s.todo) - s.ran
 }
@@ -422,7 +425,9 @@ func (s *shard) appendCollectedBatch(st partition.LogState, overlayRecords int) 
 		return nil
 	}
 	s.batch = s.collector.builder.AppendTo(s.batch[:0])
-	callbacks, size, guard := s.collector.callbacks, len(s.batch), s.collector.producer.Guard
+	callbacks := s.collector.callbacks
+	size := len(s.batch)
+	guard := s.collector.producer.Guard
 	s.collector.reset()
 	s.overlay.sealLayer(overlayRecords)
 	result, _, err := s.rep.p.Append(partition.AppendRequest{

@@ -134,5 +134,7 @@ func (g *batchCollector) reset() {
 		g.builder = recordbatch.Builder{}
 	}
 	g.builder.Reset(recordbatch.Options{})
-	g.producer, g.bytes, g.callbacks = noProducer, recordbatch.HeaderBytes, nil
+	g.producer = noProducer
+	g.bytes = recordbatch.HeaderBytes
+	g.callbacks = nil
 }

@@ -211,7 +211,9 @@ func (v *view) applyTo(b *store.WriteBatch, readableBatch *store.Batch, batches 
 		} else if err := v.putBatchRecords(b, batch, at.next); err != nil {
 			return err
 		}
-		at.next, at.epoch, changed = batch.NextOffset(), batch.PartitionLeaderEpoch(), true
+		at.next = batch.NextOffset()
+		at.epoch = batch.PartitionLeaderEpoch()
+		changed = true
 	}
 	if !changed {
 		return nil

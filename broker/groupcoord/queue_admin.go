@@ -118,7 +118,11 @@ func (g *Groups) putSharePartitionStates(ctx context.Context, groupID string, qu
 			}
 			s.stateEpoch = max(s.stateEpoch, old.StateEpoch)
 			q := s.newSharePartitionState(s.now, given.Start)
-			q.Runs, q.Retries, q.DeadLetters, q.Expired, q.Dropped = given.Runs, old.Retries, old.DeadLetters, old.Expired, old.Dropped
+			q.Runs = given.Runs
+			q.Retries = old.Retries
+			q.DeadLetters = old.DeadLetters
+			q.Expired = old.Expired
+			q.Dropped = old.Dropped
 			if reset && q.Start > 0 {
 				q.SavedEpoch = given.SavedEpoch
 			}

@@ -96,7 +96,9 @@ func (s *shard) loadGroupsOfKind(now time.Time, kind groupKind) error {
 		}
 		if len(records) == 0 || k.Group != id {
 			flush()
-			id, members, records = k.Group, false, records[:0]
+			id = k.Group
+			members = false
+			records = records[:0]
 			s.stored.add(id)
 		}
 		members = members || k.Type == kind.member
@@ -173,7 +175,9 @@ func (s *shard) appendAndReply(tx *coordruntime.Tx, fx group.Effects, onFailure 
 		tx.Append(coordruntime.Record{Key: r.Key, Value: r.Value})
 	}
 	s.addGroupsToBloomFilter(fx.Records)
-	records, replies, newQueues := len(fx.Records) > 0, fx.Replies, s.newQueues
+	records := len(fx.Records) > 0
+	replies := fx.Replies
+	newQueues := s.newQueues
 	s.newQueues = false
 	s.g.counts.countRebalances(fx.Records)
 	tx.AfterCommit(func(err error) {

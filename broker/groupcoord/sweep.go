@@ -186,7 +186,10 @@ func (s *shard) sweepOffsets(now time.Time, tx *coordruntime.Tx) (done bool, err
 		}
 	}
 	s.dropOffsets(tx, drop)
-	w.groupID, w.rules, w.pending, w.entered = "", nil, nil, false
+	w.groupID = ""
+	w.rules = nil
+	w.pending = nil
+	w.entered = false
 	return true, nil
 }
 

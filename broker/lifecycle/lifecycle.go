@@ -249,7 +249,9 @@ func (l *Lifecycle) Ready() (bool, []string) {
 func (l *Lifecycle) WaitPhase(ctx context.Context, phase Phase) error {
 	for {
 		l.mu.Lock()
-		now, changed, fatal := l.machine.phase, l.changed, l.machine.fatal
+		now := l.machine.phase
+		changed := l.changed
+		fatal := l.machine.fatal
 		l.mu.Unlock()
 		if now == phase || now == Stopped {
 			return fatal

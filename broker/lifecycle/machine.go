@@ -74,7 +74,9 @@ func (m *stateMachine) nextRequest(beat request.Heartbeat) request.Request {
 		}
 		return m.registration
 	}
-	beat.Broker, beat.Epoch, beat.WantShutdown = m.registration.Broker, m.epoch, m.stopping
+	beat.Broker = m.registration.Broker
+	beat.Epoch = m.epoch
+	beat.WantShutdown = m.stopping
 	return beat
 }
 

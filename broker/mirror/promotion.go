@@ -85,7 +85,9 @@ func (o Observation) topicObstacle(t Topic) (code finding.Code, why string) {
 	blocked := 0
 	for i, replicas := range source.Partitions {
 		if c, w := o.partitionObstacle(Partition{t.Name, int32(i)}, replicas.InSync < min(minISR, replicas.Replicas)); c != "" {
-			code, why, blocked = cmp.Or(code, c), cmp.Or(why, fmt.Sprintf("partition %d %s", i, w)), blocked+1
+			code = cmp.Or(code, c)
+			why = cmp.Or(why, fmt.Sprintf("partition %d %s", i, w))
+			blocked = blocked + 1
 		}
 	}
 	if blocked > 1 {

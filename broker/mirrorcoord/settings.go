@@ -97,8 +97,12 @@ func changed(m request.Mirror, change mirror.Change) (request.Mirror, error) {
 	if change.Source != nil {
 		m.Source = change.Source
 	}
-	m.Topics, m.Exclude, m.Groups = *cmp.Or(change.Topics, &m.Topics), *cmp.Or(change.Exclude, &m.Exclude), *cmp.Or(change.Groups, &m.Groups)
-	m.Schemas, m.ACLs, m.Rate = schemas, *cmp.Or(change.ACLs, &m.ACLs), *cmp.Or(change.Rate, &m.Rate)
+	m.Topics = *cmp.Or(change.Topics, &m.Topics)
+	m.Exclude = *cmp.Or(change.Exclude, &m.Exclude)
+	m.Groups = *cmp.Or(change.Groups, &m.Groups)
+	m.Schemas = schemas
+	m.ACLs = *cmp.Or(change.ACLs, &m.ACLs)
+	m.Rate = *cmp.Or(change.Rate, &m.Rate)
 	_, err := mirror.NewSelection(m.Topics, m.Exclude, m.Groups)
 	return m, err
 }

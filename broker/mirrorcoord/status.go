@@ -35,7 +35,10 @@ func (c *Coordinator) Status(ctx context.Context, name, topic string) ([]mirror.
 	peer.AskAll(slices.All(statuses), func(i int, s mirror.Status) {
 		if s.Settings != nil && topic == "" {
 			r := c.lastRound(ctx, s.Name)
-			s.Groups, s.Problems, s.Notes, s.CheckedAt = append(s.Groups, r.Groups...), r.Problems, slices.Clone(r.Notes), r.CheckedAt
+			s.Groups = append(s.Groups, r.Groups...)
+			s.Problems = r.Problems
+			s.Notes = slices.Clone(r.Notes)
+			s.CheckedAt = r.CheckedAt
 			statuses[i] = s
 		}
 	})
@@ -92,7 +95,9 @@ func describeMirror(img *image.Image, name string) mirror.Status {
 	s := mirror.Status{Name: name, Topics: []mirror.TopicStatus{}, Groups: []mirror.GroupStatus{}}
 	if m, ok := img.Mirror(name); ok {
 		s.Settings = &mirror.Settings{Source: m.Source, Topics: m.Topics, Exclude: m.Exclude, Groups: m.Groups, ACLs: m.ACLs, Schemas: m.Schemas, Rate: m.Rate}
-		s.SourceClusterID, s.Promoted, s.CopiedACLs = m.SourceClusterID, img.PromotedTopics(name), len(img.CopiedACLs(name))
+		s.SourceClusterID = m.SourceClusterID
+		s.Promoted = img.PromotedTopics(name)
+		s.CopiedACLs = len(img.CopiedACLs(name))
 	}
 	return s
 }

@@ -37,7 +37,9 @@ func (p *Partition) Backfill(ctx context.Context) error {
 	}()
 	var batches []byte
 	for end := min(local, p.remoteEnd()); from < end; {
-		base, next, err := from, from, error(nil)
+		base := from
+		next := from
+		err := error(nil)
 		if batches, next, err = p.readRemoteBatches(ctx, batches[:0], from, local); err != nil {
 			return err
 		}

@@ -77,7 +77,10 @@ func (p *Partition) recordFollowerFetch(r *role, req ReadRequest, tombstonesRemo
 	if f.start != req.ReplicaLogStart {
 		wakeAll(p.mu.waiters) // for awaitLogStart
 	}
-	f.hasFetched, f.epoch, f.start, f.end = true, req.ReplicaEpoch, req.ReplicaLogStart, req.Offset
+	f.hasFetched = true
+	f.epoch = req.ReplicaEpoch
+	f.start = req.ReplicaLogStart
+	f.end = req.Offset
 	if req.Offset < tombstonesRemovedBelow && moved {
 		f.copyUntil, f.movedAt = p.mu.end, time.Now()
 	}

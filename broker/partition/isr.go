@@ -117,7 +117,9 @@ func (s *isrTracker) applyLeadership(l Leadership, now time.Time) (shrank, grew 
 		f.inSync, f.proposed = member, f.proposed && !settled
 		next = append(next, f)
 	}
-	s.followers, s.partitionEpoch, s.waiting = next, l.PartitionEpoch, s.waiting && !settled
+	s.followers = next
+	s.partitionEpoch = l.PartitionEpoch
+	s.waiting = s.waiting && !settled
 	return shrank, grew
 }
 
@@ -224,7 +226,9 @@ func (s *isrTracker) propose(isr, lagging []cluster.BrokerID, log leaderOffsets,
 		if f := &s.followers[i]; !doubt && pause >= isrExpandBackoff && !f.inSync && f.caughtUp(log) && eligible(f.id, f.epoch) {
 			// Count the follower before the proposal leaves. The controller may add it to the ISR and elect it before this
 			// leader hears of that, so it must already hold every committed record (P8).
-			f.proposed, f.catchUpTarget, f.targetSetAt = true, log.end, now
+			f.proposed = true
+			f.catchUpTarget = log.end
+			f.targetSetAt = now
 			added = append(added, f.id)
 		}
 	}

@@ -143,7 +143,9 @@ func (p *Partition) readLogSlice(req *ReadRequest, bound cluster.Offset) (locall
 
 // withWatermarks adds the partition's watermarks and log start offset to a read's result.
 func (p *Partition) withWatermarks(req ReadRequest, b readBounds, r ReadResult) ReadResult {
-	r.HighWatermark, r.LastStableOffset, r.LogStartOffset = b.highWatermark, b.stable, b.start
+	r.HighWatermark = b.highWatermark
+	r.LastStableOffset = b.stable
+	r.LogStartOffset = b.start
 	if req.ReadCommitted && req.Replica < 0 && p.lastStableUnconfirmed(b) {
 		r.LastStableOffset = cluster.NoOffset
 	}

@@ -68,7 +68,9 @@ func (t bundleReferenceTable) find(req *ReadRequest, end cluster.Offset) (refs [
 		case ref.Length > room && !req.MinOneBatch:
 			return nil, next
 		}
-		refs, next, room = append(refs, BundleReference{b.header, ref}), b.next, room-ref.Length
+		refs = append(refs, BundleReference{b.header, ref})
+		next = b.next
+		room = room - ref.Length
 	}
 	if len(refs) > 0 {
 		return refs, next

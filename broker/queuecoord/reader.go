@@ -224,7 +224,9 @@ func (t *partitionReader) acquire(ctx context.Context, f *Fetch, want FetchLimit
 		defer t.mu.Unlock()
 		return Records{}, t.err
 	}
-	req, p, err := readRequest(t.next, min(want.Bytes, localReadBytesMax), t.readCommitted), t.remote, t.remoteErr
+	req := readRequest(t.next, min(want.Bytes, localReadBytesMax), t.readCommitted)
+	p := t.remote
+	err := t.remoteErr
 	t.remoteErr = nil
 	if p != nil && p.First <= t.next && t.next < p.End && p.readCommitted == t.readCommitted {
 		t.expiry.Stop()

@@ -114,7 +114,9 @@ func (s *Session) reset() {
 	for _, slot := range s.slots {
 		slot.releasePartitionReader()
 	}
-	s.slots, s.order, s.incompleteAt = map[cluster.TopicPartition]*sessionSlot{}, nil, nil
+	s.slots = map[cluster.TopicPartition]*sessionSlot{}
+	s.order = nil
+	s.incompleteAt = nil
 }
 
 // ContinueSession looks up an open share session and advances its epoch. It fails with
@@ -194,7 +196,9 @@ func (s *Session) Update(add, forget []cluster.TopicPartition) ([]cluster.TopicP
 		drop(tp)
 	}
 	s.order = slices.DeleteFunc(s.order, dropped)
-	named, img, unknown := slices.Clone(s.order), s.q.cfg.Watch.Image(), 0
+	named := slices.Clone(s.order)
+	img := s.q.cfg.Watch.Image()
+	unknown := 0
 	for _, tp := range named {
 		if _, _, ok := img.Partition(tp); !ok {
 			if unknown++; unknown > unknownPartitionsMax {

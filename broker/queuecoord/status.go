@@ -84,7 +84,9 @@ func (q *Queues) Describe(to chan<- *prometheus.Desc) { prometheus.DescribeByCol
 // Collect implements prometheus.Collector.
 func (q *Queues) Collect(to chan<- prometheus.Metric) {
 	q.mu.Lock()
-	c, sessions, queues := q.removedCounts, len(q.sessions), len(q.leaderQueues)
+	c := q.removedCounts
+	sessions := len(q.sessions)
+	queues := len(q.leaderQueues)
 	for _, o := range q.leaderQueues {
 		o.mu.Lock()
 		c.Add(o.counts())

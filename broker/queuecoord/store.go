@@ -82,8 +82,12 @@ func (o *leaderQueue) suspendDeliveries(err error) {
 // it sent a call. Any successful call confirms the state epoch, so it answers the checks that were already waiting (V4).
 func (o *leaderQueue) syncWithCoordinator() (busy bool, err error) {
 	o.mu.Lock()
-	checks, stateEpoch, epoch := len(o.checks), o.header.StateEpoch, o.header.LeaderEpoch
-	loaded, changed, troubled := o.loaded, o.loaded && o.state.Version() > o.savedVersion, o.coordinatorErr != nil
+	checks := len(o.checks)
+	stateEpoch := o.header.StateEpoch
+	epoch := o.header.LeaderEpoch
+	loaded := o.loaded
+	changed := o.loaded && o.state.Version() > o.savedVersion
+	troubled := o.coordinatorErr != nil
 	o.mu.Unlock()
 	switch {
 	case o.ctx.Err() != nil:
@@ -130,7 +134,9 @@ func (o *leaderQueue) save() error {
 	o.mu.Lock()
 	o.header.Sequence++
 	version, stored := o.state.Version(), o.state.Stored()
-	stored.StateEpoch, stored.LeaderEpoch, stored.Sequence = o.header.StateEpoch, o.header.LeaderEpoch, o.header.Sequence
+	stored.StateEpoch = o.header.StateEpoch
+	stored.LeaderEpoch = o.header.LeaderEpoch
+	stored.Sequence = o.header.Sequence
 	o.mu.Unlock()
 	if err := o.sendSave(stored); err != nil {
 		return err
@@ -214,7 +220,9 @@ func (o *leaderQueue) installLoadedQueue(stored group.Queue, keepMemoryState boo
 	}
 	if !keepMemoryState {
 		o.answerCallsAwaitingSave(queue.ErrRecordNotLocked)
-		o.earlierCounts, o.savedVersion, o.deadLetterErr = o.counts(), 0, nil
+		o.earlierCounts = o.counts()
+		o.savedVersion = 0
+		o.deadLetterErr = nil
 		o.state = queue.New(stored, o.q.Settings(o.key.Group))
 		o.state.Compacted = o.topicIsCompacted()
 	}

@@ -324,7 +324,9 @@ func (c *Client) delayOrRefuseFirstUseLocked(k kind, now time.Time) (time.Time, 
 	now, err := c.awaitDeadlinesLocked(now, &c.held)
 	c.joined[k] = false
 	if err == nil && c.delayFirstUseLocked(k, now) > 0 {
-		c.joined[k], c.held[k], err = false, time.Time{}, ErrFarOverQuota
+		c.joined[k] = false
+		c.held[k] = time.Time{}
+		err = ErrFarOverQuota
 	}
 	return now, err
 }

@@ -106,5 +106,7 @@ func (c *ReplicaThrottle) Release() {
 	if c.turn != nil {
 		c.turn.ChargeActual(0)
 	}
-	c.turn, c.mark, c.credit = nil, 0, 0
+	c.turn = nil
+	c.mark = 0
+	c.credit = 0
 }

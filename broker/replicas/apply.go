@@ -443,7 +443,9 @@ func (m *Manager) logConfig(settings config.Topic, f folder, o openOptions) (loc
 		}
 	}
 	if o.again {
-		cfg.RecoveryPoint, cfg.LogStart, mark = max(cfg.RecoveryPoint, o.flushed), max(cfg.LogStart, o.start), max(mark, o.highWatermark)
+		cfg.RecoveryPoint = max(cfg.RecoveryPoint, o.flushed)
+		cfg.LogStart = max(cfg.LogStart, o.start)
+		mark = max(mark, o.highWatermark)
 	}
 	if m.cfg.Remote != nil {
 		if start, known := m.cfg.Remote.LogStartOffset(f.TopicPartition()); known {

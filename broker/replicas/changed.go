@@ -35,7 +35,9 @@ func (m *Manager) closeFailedReplica(r *replica) (*replica, error) {
 	cause := r.failure()
 	_ = r.p.Close(false)
 	last, from := r.p.Checkpoints(), openAfterFailure
-	from.flushed, from.start, from.highWatermark = last.RecoveryPoint, last.LogStart, last.HighWatermark
+	from.flushed = last.RecoveryPoint
+	from.start = last.LogStart
+	from.highWatermark = last.HighWatermark
 	r.role.Lock()
 	from.hole = r.role.hole
 	r.role.Unlock()

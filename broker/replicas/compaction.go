@@ -132,7 +132,9 @@ func (c *Compaction) status(tp cluster.TopicPartition) *CompactionStatus {
 // Stats returns the counters.
 func (c *Compaction) Stats() CompactionStats {
 	c.mu.Lock()
-	running, stuck, highest := len(c.mu.busy), len(c.mu.stuck), 0.0
+	running := len(c.mu.busy)
+	stuck := len(c.mu.stuck)
+	highest := 0.0
 	for tp, d := range c.mu.seen {
 		if _, failed := c.mu.stuck[tp]; !failed {
 			highest = max(highest, d.Ratio)

@@ -212,7 +212,9 @@ func New(cfg Config) *Manager {
 	for _, d := range m.dirs {
 		d.writers = locallog.NewWriters(func() int { return max(cfg.Descriptors.WritersMax(m.handles.EvictedOpenFiles())/len(m.dirs), 1) })
 	}
-	m.replicated, m.promotions, m.assignNow = make(chan struct{}), make(chan struct{}, concurrentPromotionsMax), make(chan struct{}, 1)
+	m.replicated = make(chan struct{})
+	m.promotions = make(chan struct{}, concurrentPromotionsMax)
+	m.assignNow = make(chan struct{}, 1)
 	m.roleChange.Store(new(make(chan struct{})))
 	m.dirReportDue.Store(true)
 	m.epoch.Store(int64(cluster.NoBrokerEpoch))

@@ -129,7 +129,9 @@ func (m *Manager) beginRole(r *replica) (finish func(context.Context) error, err
 		return nil, err
 	}
 	if finish == nil {
-		r.role.applied, r.role.mayLead, r.role.mirror = want, mayLead, topic.IsMirror()
+		r.role.applied = want
+		r.role.mayLead = mayLead
+		r.role.mirror = topic.IsMirror()
 	}
 	if len(want.Replicas) > 1 {
 		m.replicatedOnce.Do(func() { close(m.replicated) })

@@ -119,7 +119,10 @@ func (f *fetcher) connect() error {
 	if err != nil {
 		return err
 	}
-	f.req.SessionID, f.req.SessionEpoch, f.req.ForgottenTopics, f.due = 0, 0, nil, nil
+	f.req.SessionID = 0
+	f.req.SessionEpoch = 0
+	f.req.ForgottenTopics = nil
+	f.due = nil
 	for _, p := range f.parts { // a new session needs every follower's position
 		if p.state != stateBusy {
 			f.queueForFetch(p)

@@ -85,7 +85,9 @@ func (f *fetcher) release(b *wire.Buffer) {
 
 // runInline applies a job in the fetch loop. It returns false if another goroutine has taken the loop over.
 func (f *fetcher) runInline(j applyJob) bool {
-	p, frameBytes, start := j.follower, int64(cap(f.link.buf.B)), j.follower.position.LogStartOffset
+	p := j.follower
+	frameBytes := int64(cap(f.link.buf.B))
+	start := j.follower.position.LogStartOffset
 	turn := f.stall.appendSeq.Add(1)
 	chans.Signal(f.stall.busy)
 	err := p.apply(&j.answer)

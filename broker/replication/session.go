@@ -285,7 +285,8 @@ func (s *session) takeChangedPartitions() {
 		}
 	}
 	clear(s.reading)
-	s.reading, s.changed, s.waiting = s.changed, s.reading[:0], false
+	s.reading, s.changed = s.changed, s.reading[:0]
+	s.waiting = false
 	for _, p := range s.reading {
 		p.queued = false
 	}
@@ -357,7 +358,9 @@ func (s *session) read(p *sessionPartition, room int) bool {
 	if room > 0 {
 		room = s.throttleAllowance(p, min(req.MaxBytes, room))
 	}
-	req.ReplicaEpoch, req.MaxBytes, req.MinOneBatch = s.epoch, max(room, 0), room > 0
+	req.ReplicaEpoch = s.epoch
+	req.MaxBytes = max(room, 0)
+	req.MinOneBatch = room > 0
 	result, err := p.replica.Read(req)
 	if room > 0 {
 		p.copy.Charge(result.Bytes, result.NextOffset-req.Offset, result.HighWatermark)

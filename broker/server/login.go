@@ -140,7 +140,9 @@ func (c *conn) saslAuthenticate(q *wire.Request) error {
 		return err
 	}
 	reply, lifetime, err := c.login.HandleToken(c.ctx, req.SASLAuthBytes)
-	resp.ErrorCode, resp.SASLAuthBytes, resp.SessionLifetimeMillis = saslErrorCode(err), reply, lifetime.Milliseconds()
+	resp.ErrorCode = saslErrorCode(err)
+	resp.SASLAuthBytes = reply
+	resp.SessionLifetimeMillis = lifetime.Milliseconds()
 	if err != nil {
 		resp.ErrorMessage = new(err.Error())
 	}

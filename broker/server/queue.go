@@ -47,7 +47,9 @@ type responseQueue struct {
 }
 
 func (q *responseQueue) init(maxCount, maxBytes int, limitHit func(string)) {
-	q.maxCount, q.maxBytes, q.limitHit = maxCount, maxBytes, limitHit
+	q.maxCount = maxCount
+	q.maxBytes = maxBytes
+	q.limitHit = limitHit
 	q.added, q.removed = make(chan struct{}, 1), make(chan struct{}, 1)
 }
 

@@ -99,7 +99,9 @@ func (s *Server) pickConnToEvictLocked(listener string) (victim *conn, since tim
 	}
 	for _, a := range addresses {
 		if a.count > most || a.count == most && a.since.Before(since) {
-			most, victim, since = a.count, a.oldest, a.since
+			most = a.count
+			victim = a.oldest
+			since = a.since
 		}
 	}
 	return victim, since

@@ -52,7 +52,10 @@ func (m Metadata) Init(env TransitionEnv, p Producer, timeoutMs int32) Result {
 		return step
 	}
 	next := m
-	next.State, next.TimeoutMs, next.StartMs, next.LastEpoch = Empty, timeoutMs, -1, p.Epoch
+	next.State = Empty
+	next.TimeoutMs = timeoutMs
+	next.StartMs = -1
+	next.LastEpoch = p.Epoch
 	switch {
 	case retry && m.Producer.Epoch <= LastClientEpoch:
 	case m.Known() && m.Producer.Epoch < LastClientEpoch:
@@ -78,7 +81,9 @@ func (m Metadata) isPreviousEpoch(p Producer) bool {
 
 // withNewProducerID replaces a producer id that has run out of epochs.
 func (m Metadata) withNewProducerID(id cluster.ProducerID) Metadata {
-	m.PreviousID, m.Producer, m.NextID = m.Producer.ID, Producer{ID: id}, cluster.NoProducerID
+	m.PreviousID = m.Producer.ID
+	m.Producer = Producer{ID: id}
+	m.NextID = cluster.NoProducerID
 	return m
 }
 

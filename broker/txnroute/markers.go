@@ -60,7 +60,9 @@ func (r *Router) WriteMarkers(ctx context.Context, m Marker, partitions []txn.Pa
 		case <-retry:
 			retry, due = nil, true
 		case <-d.outdated:
-			retry, due, refusals = nil, true, 0
+			retry = nil
+			due = true
+			refusals = 0
 		case <-slow.C:
 			slow.Reset(warnInterval)
 			r.warn("a transaction cannot end until its marker is committed; bring the partition's replicas back, or delete the topic",

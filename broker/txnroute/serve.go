@@ -77,7 +77,9 @@ func (r *Router) startMarkerAppends(ctx context.Context, c markerCall, answer fu
 // appendMarkers appends all markers of a call, and then waits until they are committed. Failed appends are reported in an
 // early reply, so that their retries need not wait for a slow partition.
 func (r *Router) appendMarkers(ctx context.Context, c markerCall, answer func(reply)) {
-	outcome, acks, refused := make(reply, len(c.to)), make([]Ack, len(c.to)), false
+	outcome := make(reply, len(c.to))
+	acks := make([]Ack, len(c.to))
+	refused := false
 	for i, t := range c.to {
 		acks[i], outcome[i] = r.cfg.Logs.AppendMarker(t.tp, t.epoch, c.Marker)
 		refused = refused || outcome[i] != nil

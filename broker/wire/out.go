@@ -80,7 +80,9 @@ func (o *Out) reset() {
 	}
 	o.regions = o.regions[:0]
 	o.Buf = o.Buf[:0]
-	o.frame, o.before, o.regionBytes = -1, 0, 0
+	o.frame = -1
+	o.before = 0
+	o.regionBytes = 0
 }
 
 // Begin starts a frame with a response header.
@@ -117,7 +119,9 @@ func (o *Out) Rollback(m Mark) {
 		o.regions[i].region.Release()
 		o.regions[i] = placedRegion{}
 	}
-	o.regions, o.Buf, o.regionBytes = o.regions[:m.regions], o.Buf[:m.buf], m.bytes
+	o.regions = o.regions[:m.regions]
+	o.Buf = o.Buf[:m.buf]
+	o.regionBytes = m.bytes
 }
 
 // Bytes is the size of everything to be written.

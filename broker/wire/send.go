@@ -91,7 +91,12 @@ func (s *Sender) Send(o *Out) error {
 	if s.raw == nil {
 		return s.copyAll(o)
 	}
-	s.out, s.next, s.sentBytes, s.sentRegion, s.checked, s.err = o, 0, 0, 0, 0, nil
+	s.out = o
+	s.next = 0
+	s.sentBytes = 0
+	s.sentRegion = 0
+	s.checked = 0
+	s.err = nil
 	err := s.raw.Write(s.stepFn)
 	s.out = nil
 	if s.err != nil {

@@ -94,7 +94,9 @@ func (l *Limiter) update(change func()) {
 	defer l.mu.Unlock()
 	now := time.Now()
 	passed := now.Sub(l.at).Seconds()
-	l.at, l.debt, l.waited = now, max(l.debt-passed*l.rate, -l.rate*burstSeconds), l.waited+passed*float64(len(l.queue))
+	l.at = now
+	l.debt = max(l.debt-passed*l.rate, -l.rate*burstSeconds)
+	l.waited = l.waited + passed*float64(len(l.queue))
 	change()
 	for len(l.queue) > 0 && (l.rate == 0 || l.debt <= 0) {
 		t := l.queue[0]

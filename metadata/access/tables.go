@@ -19,7 +19,9 @@ type Tables struct {
 
 // Apply returns the tables that result from applying rows in order. t is not modified.
 func (t Tables) Apply(rows []Row) (Tables, error) {
-	acls, credentials, quotas := newTableEditor(t.ACLs, readACL), newTableEditor(t.Credentials, readCredential), newTableEditor(t.Quotas, readQuota)
+	acls := newTableEditor(t.ACLs, readACL)
+	credentials := newTableEditor(t.Credentials, readCredential)
+	quotas := newTableEditor(t.Quotas, readQuota)
 	for _, r := range rows {
 		var ok bool
 		switch r.tablePrefix() {
@@ -36,7 +38,9 @@ func (t Tables) Apply(rows []Row) (Tables, error) {
 			return Tables{}, fmt.Errorf("%w: %s cannot be read", ErrCorrupt, r)
 		}
 	}
-	t.ACLs, t.Credentials, t.Quotas = acls.finish(), credentials.finish(), quotas.finish()
+	t.ACLs = acls.finish()
+	t.Credentials = credentials.finish()
+	t.Quotas = quotas.finish()
 	return t, nil
 }
 

@@ -171,8 +171,12 @@ func (e *Edit) appendLiveSegment(ctx Context, s Segment, epoch cluster.LeaderEpo
 			"segment %s starts in leader epoch %d, the one before it ends in %d", s.ID, s.Object.FirstEpoch, sum.LastEpoch)
 	}
 	sum.MaxTimestamp = max(sum.MaxTimestamp, s.Object.MaxTimestamp)
-	sum.RemoteEnd, sum.LastEpoch, sum.Location = s.End, s.Object.LastEpoch, s.Location
-	s.State, s.ChangedMs, s.PrefixMaxTimestamp = Live, ctx.NowMs, sum.MaxTimestamp
+	sum.RemoteEnd = s.End
+	sum.LastEpoch = s.Object.LastEpoch
+	sum.Location = s.Location
+	s.State = Live
+	s.ChangedMs = ctx.NowMs
+	s.PrefixMaxTimestamp = sum.MaxTimestamp
 	e.put(s)
 	return nil
 }

@@ -128,7 +128,9 @@ func (s Summary) Importing() bool { return s.ImportEnd > 0 }
 // being imported into the object store, that summary shows no remote segments.
 func (s Summary) Readable() Summary {
 	if s.Importing() {
-		s.RemoteEnd, s.MaxTimestamp, s.LastEpoch = min(s.LogStart, s.RemoteEnd), -1, cluster.NoLeaderEpoch
+		s.RemoteEnd = min(s.LogStart, s.RemoteEnd)
+		s.MaxTimestamp = -1
+		s.LastEpoch = cluster.NoLeaderEpoch
 		s.LiveCount, s.LiveBytes, s.LiveSegmentBytes = 0, 0, 0
 	}
 	return s
@@ -181,7 +183,9 @@ type Edit struct {
 // retireSegment changes a live segment's state to Replaced or Expired, and updates the summary's totals.
 func (e *Edit) retireSegment(s Segment, newState State, nowMs int64) {
 	e.Summary.addToTotals(s, -1)
-	s.State, s.ChangedMs, s.UploadedMs = newState, nowMs, 0
+	s.State = newState
+	s.ChangedMs = nowMs
+	s.UploadedMs = 0
 	if newState == Replaced {
 		s.Generation = e.Summary.Generation
 	}

@@ -69,7 +69,9 @@ func DecodeSegment(b []byte) (Segment, error) {
 	s.Object, s.UploadedMs = ReadObject(r), s.version1UploadedMs()
 	if version == compactionEncodingVersion {
 		s.Object = ReadObjectFlags(r, s.Object)
-		s.FilteredAt, s.Generation, s.UploadedMs = cluster.Offset(r.Int()), r.Int(), r.Int()
+		s.FilteredAt = cluster.Offset(r.Int())
+		s.Generation = r.Int()
+		s.UploadedMs = r.Int()
 	}
 	if s.State < Started || s.State > Expired {
 		r.Fail("unknown state")
@@ -123,7 +125,9 @@ func DecodeSummary(b []byte) (Summary, error) {
 	s.LastEpoch = cluster.LeaderEpoch(r.Int32())
 	if version == compactionEncodingVersion {
 		s.Generation, s.Floor = r.Int(), cluster.Offset(r.Int())
-		s.CleanPoint, s.CleanPointMs, s.PurgePoint = cluster.Offset(r.Int()), r.Int(), cluster.Offset(r.Int())
+		s.CleanPoint = cluster.Offset(r.Int())
+		s.CleanPointMs = r.Int()
+		s.PurgePoint = cluster.Offset(r.Int())
 		s.ImportEnd, s.ImportEpoch = cluster.Offset(r.Int()), cluster.LeaderEpoch(r.Int32())
 	}
 	return s, endDecode("summary", r, version, s.encodingVersion())

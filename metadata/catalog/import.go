@@ -61,7 +61,9 @@ func retireAllSegments(ctx Context, sum Summary, r Reader, generation int64, bas
 // endImportIfDone ends an import that has nothing left to upload.
 func (s *Summary) endImportIfDone() {
 	if s.Importing() && max(s.RemoteEnd, s.LogStart) >= s.ImportEnd {
-		s.Floor, s.ImportEnd, s.ImportEpoch = max(s.RemoteEnd, s.ImportEnd), 0, 0
+		s.Floor = max(s.RemoteEnd, s.ImportEnd)
+		s.ImportEnd = 0
+		s.ImportEpoch = 0
 		s.Generation++
 	}
 }

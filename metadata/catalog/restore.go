@@ -79,8 +79,11 @@ func applySegmentRestored(ctx Context, sum Summary, r Reader, ev RestoredEvent) 
 // then marked Replaced for deletion. The real end offset is saved in FilteredAt, which replaced segments do not otherwise use.
 // LeaderEpoch is set to NoLeaderEpoch to show that the offsets are placeholders.
 func WithPlaceholderOffsets(s request.RestoredSegment, base, end cluster.Offset, epoch cluster.LeaderEpoch) request.RestoredSegment {
-	s.Base, s.End, s.FilteredAt = base, end, s.End
-	s.LeaderEpoch, s.Object.FirstEpoch, s.Object.LastEpoch = cluster.NoLeaderEpoch, epoch, epoch
+	s.FilteredAt = s.End
+	s.Base, s.End = base, end
+	s.LeaderEpoch = cluster.NoLeaderEpoch
+	s.Object.FirstEpoch = epoch
+	s.Object.LastEpoch = epoch
 	return s
 }
 

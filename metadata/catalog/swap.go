@@ -79,7 +79,9 @@ func applySegmentsSwapped(ctx Context, sum Summary, r Reader, ev SwappedEvent) (
 		e.retireSegment(s, Replaced, ctx.NowMs)
 	}
 	e.Summary.addToTotals(out, -1)
-	out.State, out.Object, out.ChangedMs = Live, ev.Object, ctx.NowMs
+	out.State = Live
+	out.Object = ev.Object
+	out.ChangedMs = ctx.NowMs
 	out.FilteredAt, out.Generation = ev.FilteredAt, e.Summary.Generation
 	out.UploadedMs, out.PrefixMaxTimestamp = last.UploadedMs, last.PrefixMaxTimestamp
 	e.put(out)

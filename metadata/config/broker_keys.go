@@ -117,7 +117,9 @@ func topicDefaultKeys() []Key {
 		for _, name := range t.Synonyms {
 			if !special[name] {
 				k := t
-				k.Name, k.Synonyms, k.Dynamic = name, nil, ClusterWide
+				k.Name = name
+				k.Synonyms = nil
+				k.Dynamic = ClusterWide
 				k.Doc = "Default of " + t.Name + "."
 				keys = append(keys, k)
 			}

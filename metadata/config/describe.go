@@ -172,9 +172,13 @@ func DescribeBroker(l Layers) []Value {
 		v.Synonyms = v.Synonyms[max(first, 0):]
 		if first < 0 {
 			d := brokerDefault(k, l)
-			v.Synonyms, v.Value, v.Null = nil, d.text, !d.known
+			v.Synonyms = nil
+			v.Value = d.text
+			v.Null = !d.known
 		} else {
-			v.Value, v.Null, v.Source = v.Synonyms[0].Value, v.Synonyms[0].Null, v.Synonyms[0].Source
+			v.Value = v.Synonyms[0].Value
+			v.Null = v.Synonyms[0].Null
+			v.Source = v.Synonyms[0].Source
 		}
 		if (k.Effect != Effective && k.Dynamic == ReadOnly || k.Internal) && v.Source == SourceDefault {
 			continue

@@ -132,7 +132,9 @@ func DescribeGroup(overrides map[string]string, broker Layers) []Value {
 			v.Synonyms = append(v.Synonyms, Synonym{Name: k.Name, Value: k.Default, Source: SourceDefault})
 		}
 		if len(v.Synonyms) > 0 {
-			v.Value, v.Null, v.Source = v.Synonyms[0].Value, false, v.Synonyms[0].Source
+			v.Value = v.Synonyms[0].Value
+			v.Null = false
+			v.Source = v.Synonyms[0].Source
 		}
 		out = append(out, v)
 	}

@@ -108,7 +108,9 @@ func connectionWarnings(b Broker) []Warning {
 
 // checkKeys checks each key on its own and returns the canonical values.
 func checkKeys(props map[string]string) (values, []Warning, []error) {
-	set, warnings, errs := values{}, []Warning(nil), []error(nil)
+	set := values{}
+	warnings := []Warning(nil)
+	errs := []error(nil)
 	for _, name := range slices.Sorted(maps.Keys(props)) {
 		k, known := findBrokerKey(name)
 		text, _, err := k.parse(k.foldCase(props[name]))
@@ -233,7 +235,9 @@ func parseDirectories(b *Broker, v values) error {
 
 func parseStore(b *Broker, v values) error {
 	s := &b.Store
-	s.URL, s.Driver, s.Endpoint = v.text("remote.store.url"), v.text("remote.store.driver"), v.text("remote.store.endpoint")
+	s.URL = v.text("remote.store.url")
+	s.Driver = v.text("remote.store.driver")
+	s.Endpoint = v.text("remote.store.endpoint")
 	s.Region, s.PathStyle = v.text("remote.store.region"), v.bool("remote.store.path.style")
 	s.AccessKeyID, s.SecretAccessKey = v.text("remote.store.access.key.id"), v.text("remote.store.secret.access.key")
 	s.Checksum, s.StorageClass = v.text("remote.store.checksum"), v.text("remote.store.storage.class")

@@ -100,7 +100,9 @@ func (c *Controller) accessRecords(rows []access.Row) ([]command.Record, error) 
 			return nil, request.Refuse(request.ErrInvalidRequest, "An entry of %d bytes is too large.", size)
 		}
 		if n > start && filled+size > c.limits.recordsBytes {
-			records, start, filled = append(records, command.AccessChanged{Rows: rows[start:n]}), n, 0
+			records = append(records, command.AccessChanged{Rows: rows[start:n]})
+			start = n
+			filled = 0
 		}
 		filled += size
 	}

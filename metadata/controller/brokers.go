@@ -132,8 +132,13 @@ func (c *Controller) heartbeat(r request.Heartbeat) (request.Result, error) {
 	if !s.heard && !b.Fenced {
 		c.dirty = true // the broker can be elected now
 	}
-	s.last, s.heard, s.stopping = c.now, true, s.stopping || r.WantShutdown
-	s.condition, s.unreached, s.reported, s.replicaLimit = r.Condition, r.Unreached, c.now, r.ReplicaLimit
+	s.last = c.now
+	s.heard = true
+	s.stopping = s.stopping || r.WantShutdown
+	s.condition = r.Condition
+	s.unreached = r.Unreached
+	s.reported = c.now
+	s.replicaLimit = r.ReplicaLimit
 	s.onlyLate = r.OnlyLate
 	if caughtUp { // only a caught-up broker has the current dynamic config, which says which directories are cordoned
 		if err := c.recordCordonedDirs(b, r.Cordoned); err != nil {

@@ -92,7 +92,9 @@ func (c *Controller) reconcilePartitions() {
 	if !c.dirty {
 		return
 	}
-	set, more, stranded := c.newChangeSet(), false, 0
+	set := c.newChangeSet()
+	more := false
+	stranded := 0
 	for t := range c.img.Topics() {
 		if more = set.pack.full(); more {
 			break

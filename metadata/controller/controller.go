@@ -123,10 +123,17 @@ func New(cfg Config) *Controller {
 func (c *Controller) Start(img *image.Image, epoch cluster.ControllerEpoch, now time.Time) Output {
 	c.resetOutputAndSetTime(now)
 	c.active, c.epoch = true, epoch
-	c.img, c.inflight, c.partitions = img, nil, map[cluster.TopicPartition]*catalogOverlay{}
-	c.sessions, c.lastTick, c.suspectAt, c.dirty = map[cluster.BrokerID]*brokerSession{}, now, time.Time{}, true
+	c.img = img
+	c.inflight = nil
+	c.partitions = map[cluster.TopicPartition]*catalogOverlay{}
+	c.sessions = map[cluster.BrokerID]*brokerSession{}
+	c.lastTick = now
+	c.suspectAt = time.Time{}
+	c.dirty = true
 	c.absentAt, c.aloneAt = now, now
-	c.balanced, c.joining, c.stranded = now, map[cluster.BrokerID]time.Time{}, 0
+	c.balanced = now
+	c.joining = map[cluster.BrokerID]time.Time{}
+	c.stranded = 0
 	c.mover = replicaMoveState{down: map[cluster.BrokerID]brokerOutage{}, recovered: now}
 	records := []command.Record{command.ControllerStarted{Node: c.cfg.Node}}
 	if img.ClusterID() == "" {
@@ -151,7 +158,11 @@ func (c *Controller) Start(img *image.Image, epoch cluster.ControllerEpoch, now 
 // Stop deactivates the controller. Until the next Start every request is answered
 // request.ErrNotController.
 func (c *Controller) Stop() {
-	c.active, c.inflight, c.partitions, c.sessions, c.anyQuiet = false, nil, nil, nil, false
+	c.active = false
+	c.inflight = nil
+	c.partitions = nil
+	c.sessions = nil
+	c.anyQuiet = false
 }
 
 // Active reports whether the controller has been started and not stopped.
@@ -167,7 +178,9 @@ func (c *Controller) Reset(img *image.Image, now time.Time) {
 		c.Stop()
 		return
 	}
-	c.img, c.inflight, c.dirty = img, nil, true
+	c.img = img
+	c.inflight = nil
+	c.dirty = true
 	c.mover.plan, c.mover.pendingPlan = nil, nil
 	c.partitions, c.sequence = map[cluster.TopicPartition]*catalogOverlay{}, img.Meta().Sequence
 	for _, b := range img.Brokers() {
@@ -330,7 +343,9 @@ func (c *Controller) FenceDeadBroker(id cluster.BrokerID, epoch cluster.BrokerEp
 }
 
 func (c *Controller) resetOutputAndSetTime(now time.Time) {
-	c.out, c.now, c.wall = Output{}, now, now
+	c.out = Output{}
+	c.now = now
+	c.wall = now
 	if c.cfg.Wall != nil {
 		c.wall = c.cfg.Wall()
 	}

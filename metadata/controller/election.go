@@ -138,7 +138,9 @@ func (d *partitionDraft) electUnclean() bool {
 
 // forceLeader makes a replica the leader and the only ISR member, in an unclean election.
 func (d *partitionDraft) forceLeader(id cluster.BrokerID) {
-	d.Leader, d.ISR, d.uncleanly = id, []cluster.BrokerID{id}, true
+	d.Leader = id
+	d.ISR = []cluster.BrokerID{id}
+	d.uncleanly = true
 }
 
 // plantWipedReplicaBug is a deliberate bug for testing the tests: a replica on a new disk takes the place of the old one.

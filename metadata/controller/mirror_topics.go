@@ -23,7 +23,9 @@ func (c *Controller) syncMirrorTopics(r request.SyncMirrorTopics) (request.Resul
 	}
 	result := request.Outcomes{Errs: make([]error, len(r.Topics))}
 	var records []command.Record
-	load, normalizedNames, seen := c.newReplicaLoad(), map[string]string{}, map[string]bool{}
+	load := c.newReplicaLoad()
+	normalizedNames := map[string]string{}
+	seen := map[string]bool{}
 	promoted, room := c.img.PromotedTopics(r.Mirror), maxNewPartitionsPerRequest
 	for n, wanted := range r.Topics {
 		added := int(wanted.Partitions)

@@ -60,7 +60,9 @@ type Plan struct {
 
 // discardPlan discards the planned replica moves after a rebalance or drain has changed.
 func (v *replicaMoveState) discardPlan(sizes request.Sizes) {
-	v.plan, v.pendingPlan, v.sizes = nil, nil, sizes
+	v.plan = nil
+	v.pendingPlan = nil
+	v.sizes = sizes
 	for id, o := range v.down {
 		v.down[id] = brokerOutage{since: o.since, accepted: true}
 	}
@@ -69,7 +71,9 @@ func (v *replicaMoveState) discardPlan(sizes request.Sizes) {
 // SetPlan receives the result of Output.Plan. The next tick acts on it.
 func (c *Controller) SetPlan(p *Plan) {
 	if v := &c.mover; c.active && v.pendingPlan == p {
-		v.plan, v.pendingPlan, v.sizes = p, nil, p.sizes
+		v.plan = p
+		v.pendingPlan = nil
+		v.sizes = p.sizes
 	}
 }
 
@@ -205,5 +209,7 @@ func (p *Plan) computeMoves(img *image.Image, leaving []cluster.BrokerID, askSiz
 	} else {
 		made = placement.Drain(p.members, partitions, p.room)
 	}
-	p.moves, p.stuck, p.empty = made.Moves, made.Stuck, len(made.Moves) == 0
+	p.moves = made.Moves
+	p.stuck = made.Stuck
+	p.empty = len(made.Moves) == 0
 }

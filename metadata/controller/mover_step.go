@@ -165,7 +165,9 @@ func (s *replicaMoveTick) tryStartMove(move placement.Move) bool {
 func (s *replicaMoveTick) finishRebalanceOrDrain(plan *Plan) {
 	c := s.c
 	if plan.idle {
-		s.Rate, s.Drained, c.mover.sizes = 0, filter(s.Drained, c.isKnownNode), nil
+		s.Rate = 0
+		s.Drained = filter(s.Drained, c.isKnownNode)
+		c.mover.sizes = nil
 	}
 	if !s.Rebalancing {
 		return

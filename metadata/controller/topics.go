@@ -131,7 +131,9 @@ func (c *Controller) createTopic(
 		return nil
 	}
 	namesByNormalizedName[normalizeTopicName(nt.Name)] = nt.Name
-	out.ID, out.Partitions, out.Replication = created.ID, int32(len(parts)), int16(len(parts[0].Replicas))
+	out.ID = created.ID
+	out.Partitions = int32(len(parts))
+	out.Replication = int16(len(parts[0].Replicas))
 	return append([]command.Record{created}, partitionRecords(created.ID, 0, c.withMinISR(parts, nt.Configs))...)
 }
 

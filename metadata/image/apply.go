@@ -111,7 +111,10 @@ func (b *builder) applyCommandHeader(c command.Command) error {
 			if c.Sequence != 0 || c.ControllerEpoch <= m.ControllerEpoch {
 				return refuse("controller epoch %d cannot start after %d", c.ControllerEpoch, m.ControllerEpoch)
 			}
-			m.Controller, m.ControllerEpoch, m.Sequence, m.TimeMs = s.Node, c.ControllerEpoch, 0, c.TimeMs
+			m.Controller = s.Node
+			m.ControllerEpoch = c.ControllerEpoch
+			m.Sequence = 0
+			m.TimeMs = c.TimeMs
 			b.delta.Meta = true
 			return nil
 		}
@@ -246,7 +249,9 @@ func (b *builder) applyBrokerState(r command.BrokerState) error {
 		return refuse("broker %d is not registered with epoch %d", r.ID, r.Epoch)
 	}
 	n := *old
-	n.Fenced, n.ShuttingDown, n.OfflineDirs = r.Fenced, r.ShuttingDown, r.OfflineDirs
+	n.Fenced = r.Fenced
+	n.ShuttingDown = r.ShuttingDown
+	n.OfflineDirs = r.OfflineDirs
 	n.Unclean = n.Unclean && n.Fenced // by the time of unfencing, the controller has handled the unclean stop
 	b.setBroker(&n)
 	return nil
@@ -368,10 +373,17 @@ func (b *builder) applyPartitionsChanged(r command.PartitionsChanged) error {
 		} else if c.LeaderEpoch != old.LeaderEpoch {
 			n.SameLeaderEpochs = 0
 		}
-		n.Leader, n.LeaderEpoch, n.PartitionEpoch = c.Leader, c.LeaderEpoch, c.PartitionEpoch
-		n.ISR, n.ELR, n.LastKnownELR = c.ISR, c.ELR, c.LastKnownELR
+		n.Leader = c.Leader
+		n.LeaderEpoch = c.LeaderEpoch
+		n.PartitionEpoch = c.PartitionEpoch
+		n.ISR = c.ISR
+		n.ELR = c.ELR
+		n.LastKnownELR = c.LastKnownELR
 		if l := c.Layout; l != nil {
-			n.Replicas, n.Dirs, n.Adding, n.Removing = l.Replicas, l.Dirs, l.Adding, l.Removing
+			n.Replicas = l.Replicas
+			n.Dirs = l.Dirs
+			n.Adding = l.Adding
+			n.Removing = l.Removing
 			n.OutOfSync, n.MinISR = l.OutOfSync, l.MinISR
 		}
 		t.now.Partitions[c.Partition] = &n

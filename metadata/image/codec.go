@@ -126,7 +126,9 @@ func readTopic(id cluster.TopicID, r *varint.Reader, version byte) (*Topic, int3
 	t := &Topic{ID: id, Name: r.String()}
 	total := r.Int32()
 	t.Configs = command.ReadStrings(r)
-	t.TieredByDefault, t.Internal, t.CreatedMs = r.Bool(), r.Bool(), r.Int()
+	t.TieredByDefault = r.Bool()
+	t.Internal = r.Bool()
+	t.CreatedMs = r.Int()
 	if version == extendedEntryVersion {
 		t.Hold = cluster.RecoveryHold(r.Byte())
 	}

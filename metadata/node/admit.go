@@ -133,7 +133,9 @@ func (n *Node) admitNode(ctx context.Context, req *joinRequest) error {
 // checkJoiner checks that a joining process supports the metadata level, is reachable, and has
 // a node id that no other process uses.
 func (n *Node) checkJoiner(ctx context.Context, self, joiner *nodeInfo) error {
-	m, img, id := &n.members, n.Image(), joiner.Node.ID
+	m := &n.members
+	img := n.Image()
+	id := joiner.Node.ID
 	if level := max(img.Level(), image.ClusterLevel); joiner.Node.MaxLevel < level {
 		return configErrorf("the cluster needs level %d of %s, but version %s on node %d supports only level %d: install version %s or later",
 			level, image.VersionFeature, command.ReleaseOf(joiner.Node.MaxLevel), id, joiner.Node.MaxLevel, command.ReleaseOf(level))

@@ -32,7 +32,9 @@ func (n *Node) Quorum() (watch.Quorum, error) {
 			LogEnd: -1, FetchedMs: wall(p.Contact), CaughtUpMs: wall(p.CaughtUp),
 		}
 		if r.Directory == n.dir.DirectoryID {
-			r.LogEnd, r.FetchedMs, r.CaughtUpMs = int64(s.LastIndex)+1, now.UnixMilli(), now.UnixMilli()
+			r.LogEnd = int64(s.LastIndex) + 1
+			r.FetchedMs = now.UnixMilli()
+			r.CaughtUpMs = now.UnixMilli()
 		} else if p.Match > 0 {
 			r.LogEnd = int64(min(p.Match, s.LastIndex)) + 1
 		}

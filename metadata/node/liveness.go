@@ -158,7 +158,9 @@ func (v *livenessMonitor) connectAndWaitUntilClosed(ctx context.Context, to peer
 	}
 	unnoticed := false
 	v.update(to.Node, func(e *livenessEvidence) {
-		v.streams[to.Node], e.pinged, e.opened = c, time.Time{}, time.Now()
+		v.streams[to.Node] = c
+		e.pinged = time.Time{}
+		e.opened = time.Now()
 		known := !e.downSince.IsZero()
 		unnoticed = e.recordConnect(run) && !known
 	})

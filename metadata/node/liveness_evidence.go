@@ -43,7 +43,10 @@ func (e *livenessEvidence) recordConnect(incarnation cluster.IncarnationID) (res
 	if restarted = e.everConnected() && incarnation != e.running; restarted {
 		e.replaced = e.running
 	}
-	e.running, e.open, e.refusals, e.downSince = incarnation, true, 0, time.Time{}
+	e.running = incarnation
+	e.open = true
+	e.refusals = 0
+	e.downSince = time.Time{}
 	return restarted
 }
 

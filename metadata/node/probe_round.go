@@ -132,12 +132,17 @@ func describeMissingListener(from, to cluster.BrokerID, name string) string {
 // checkAgreesWithMajority decides whether this node must exit because its settings differ from other nodes'. It must
 // if it is in the minority. In a tie both sides wait, and then the node that started last exits.
 func (v *probeRound) checkAgreesWithMajority(others []nodeInfo, differ mismatchCheck) error {
-	with, against, newest, text := 1, 0, true, ""
+	with := 1
+	against := 0
+	newest := true
+	text := ""
 	for i := range others {
 		if d := differ(&v.self, &others[i]); d == "" {
 			with++
 		} else {
-			against, text, newest = against+1, d, newest && v.self.Uptime <= others[i].Uptime
+			against = against + 1
+			text = d
+			newest = newest && v.self.Uptime <= others[i].Uptime
 		}
 	}
 	switch {

@@ -328,7 +328,9 @@ func (k *snapshotSink) finish() error {
 		if err := k.stream.finish(); err != nil {
 			return err
 		}
-		k.meta.Applied, k.meta.Files, k.meta.Received = k.stream.applied, k.stream.files, true
+		k.meta.Applied = k.stream.applied
+		k.meta.Files = k.stream.files
+		k.meta.Received = true
 		k.filled = true
 	}
 	if !k.filled {

@@ -116,7 +116,9 @@ func (r *snapshotStreamReader) next() error {
 		if err != nil {
 			return err
 		}
-		r.file, r.at, r.left = f, 0, r.files[0].Bytes
+		r.file = f
+		r.at = 0
+		r.left = r.files[0].Bytes
 		r.files = r.files[1:]
 	case !r.ended:
 		r.ended = true

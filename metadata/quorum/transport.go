@@ -150,12 +150,17 @@ func (t *transport) recordProgress(id raft.ServerID, req *raft.AppendEntriesRequ
 		if s.reported {
 			t.q.log.Info("a member of the metadata quorum answers again", "server", id)
 		}
-		s.Contact, s.Match, s.Failing, s.reported = now, max(s.Match, match), false, false
+		s.Contact = now
+		s.Match = max(s.Match, match)
+		s.Failing = false
+		s.reported = false
 		if match > 0 && match >= req.LeaderCommitIndex {
 			s.CaughtUp, s.knownCommit = now, req.LeaderCommitIndex
 		}
 	case !s.Failing:
-		s.Failing, s.reportAt, s.knownCommit = true, now.Add(logUnreachableAfter), 0
+		s.Failing = true
+		s.reportAt = now.Add(logUnreachableAfter)
+		s.knownCommit = 0
 	case now.After(s.reportAt):
 		t.q.log.Warn("a member of the metadata quorum does not answer", "server", id, "err", err)
 		s.reported, s.reportAt = true, now.Add(logRepeatInterval)

@@ -289,7 +289,10 @@ func (s *State) Restore(dir string) error {
 	if err := s.folders.setCurrentFolder(n); err != nil {
 		return errors.Join(fmt.Errorf("restoring the metadata state: %w", err), l.db.Close())
 	}
-	before, oldDB, oldFolder, oldTables := s.Image(), s.db, s.folders.path(s.live), s.tables
+	before := s.Image()
+	oldDB := s.db
+	oldFolder := s.folders.path(s.live)
+	oldTables := s.tables
 	s.live, s.highest = n, n
 	s.publishDB(l)
 	s.counts.restores.Add(1)

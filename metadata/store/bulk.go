@@ -141,7 +141,10 @@ func (b *BulkWriter) Close() error {
 		errs = append(errs, b.db.fs.disk.RemoveAll(name))
 	}
 	b.db.gate.leave()
-	b.db, b.writer, b.names, b.err = nil, nil, nil, errors.Join(b.err, ErrClosed)
+	b.db = nil
+	b.writer = nil
+	b.names = nil
+	b.err = errors.Join(b.err, ErrClosed)
 	return errors.Join(errs...)
 }
 

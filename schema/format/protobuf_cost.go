@@ -20,7 +20,9 @@ var protoToken = regexp.MustCompile(`(?s)"(?:[^"\\\n]|\\.)*"?|'(?:[^'\\\n]|\\.)*
 func (c *protoCompiler) chargeForParsing(text string) (string, error) {
 	var out strings.Builder
 	column, longestGap := 0, 0
-	scopes, head, dots := []int{0}, 0, 0 // the bytes of the enclosing names, and of the current statement
+	scopes := []int{0} // the bytes of the enclosing names
+	head := 0          // the bytes of the current statement
+	dots := 0
 	for at := protoToken.FindStringIndex(text); at != nil; at = protoToken.FindStringIndex(text) {
 		token, scope := text[at[0]:at[1]], scopes[len(scopes)-1]
 		head += len(strings.TrimSpace(text[:at[0]]))

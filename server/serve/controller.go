@@ -21,7 +21,9 @@ func (n *Node) startController(ctx context.Context, began time.Time) error {
 	n.createInitialSCRAMUsersAsync()
 	own := n.cfg.Broker.ControllerEndpoint()
 	n.announcement.Listeners = []string{own.Name + "://" + own.Address()}
-	n.announcement.Data, n.announcement.Tier, n.announcement.StartMS = n.cfg.Broker.MetadataLogDir, ready.TierOff, time.Since(began).Milliseconds()
+	n.announcement.Data = n.cfg.Broker.MetadataLogDir
+	n.announcement.Tier = ready.TierOff
+	n.announcement.StartMS = time.Since(began).Milliseconds()
 	n.ready.Store(true)
 	n.cfg.Logger.Info("controller ready", "node.id", n.announcement.NodeID, "cluster.id", n.announcement.ClusterID, "listeners", n.announcement.Listeners[0],
 		"admin", n.announcement.Admin, "data", n.announcement.Data, "start_ms", n.announcement.StartMS)

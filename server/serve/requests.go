@@ -30,7 +30,9 @@ func (n *Node) serve(context.Context) error {
 	}
 	if n.cfg.Broker.CanFormCluster() {
 		n.leadership = lifecycle.NewLeadership(n.handoverConfig())
-		leads, submits.Hung, submits.Timeout = n.leadership, n.leadership.DiskHung, n.cfg.Broker.RequestTimeout
+		leads = n.leadership
+		submits.Hung = n.leadership.DiskHung
+		submits.Timeout = n.cfg.Broker.RequestTimeout
 	}
 	n.forwarder = n.newForwarder()
 	n.queues = n.newSharePartitionManager()

@@ -28,7 +28,9 @@ func (r *Reporter) Cluster(ctx context.Context, q Query) (report.Cluster, error)
 	}
 	c := r.PartitionHealth(q.img)
 	c.Partitions = slices.DeleteFunc(c.Partitions, func(p report.Partition) bool { return q.hidesTopic(p.Topic) })
-	c.ClusterID, c.ReportedBy, c.Nodes = q.img.ClusterID(), r.Self, listNodes(q.img, quorum)
+	c.ClusterID = q.img.ClusterID()
+	c.ReportedBy = r.Self
+	c.Nodes = listNodes(q.img, quorum)
 	if c.Controller, c.Quorum = cluster.NoBroker, !q.Stale; c.Quorum {
 		c.Controller = q.img.Controller()
 	}
@@ -94,8 +96,12 @@ func listNodes(img *image.Image, quorum watch.Quorum) []report.Node {
 	}
 	for _, r := range img.Nodes() {
 		node := at(r.ID)
-		node.Roles, node.Admin, node.Version = r.Roles, r.Admin, r.Version
-		node.Host, node.QuorumAddress, node.Directory = r.Address, r.Address, r.Directory.String()
+		node.Roles = r.Roles
+		node.Admin = r.Admin
+		node.Version = r.Version
+		node.Host = r.Address
+		node.QuorumAddress = r.Address
+		node.Directory = r.Directory.String()
 	}
 	for _, r := range quorum.Replicas {
 		if r.Voter {
@@ -160,14 +166,19 @@ func (r *Reporter) probeNode(ctx context.Context, q Query, node *report.Node, of
 	var err error
 	if node.ID == r.Self {
 		answer = r.answerProbe(ctx, offline.probe)
-		node.Roles, node.Admin, node.Version = r.Broker.Roles, r.Admin, r.Version
+		node.Roles = r.Broker.Roles
+		node.Admin = r.Admin
+		node.Version = r.Version
 	} else {
 		answer, err = askNode[report.ProbeResult](ctx, r, q.img, node.ID, report.ProbeMethod, offline.probe)
 	}
 	answer = redactProbeResult(q.filter, answer)
 	now, registered := r.Meta.Image().Broker(node.ID)
 	node.Admin, node.State = adminURLWithAdvertisedHost(node.Admin, node.Host), nodeStateAfterProbe(node.State, registered && !now.Fenced, answer, err)
-	node.Answers, node.Full, node.BadObjects, node.Unopened = err == nil, answer.Full, answer.BadObjects, answer.Unopened
+	node.Answers = err == nil
+	node.Full = answer.Full
+	node.BadObjects = answer.BadObjects
+	node.Unopened = answer.Unopened
 	note := func(code finding.Code, text string) { node.Findings = append(node.Findings, findingsOf(code, text)...) }
 	if node.VoteLost = node.Voter && node.Answers && answer.Directory != node.Directory; node.VoteLost {
 		note("cannot-vote", "it cannot vote yet: its disk is new or not open")
@@ -192,7 +203,10 @@ func (r *Reporter) probeNode(ctx context.Context, q Query, node *report.Node, of
 			continue
 		}
 		own := answer.Copies[i]
-		c.LastEpoch, c.EndOffset, c.HoleAt, c.Error = own.LastEpoch, own.EndOffset, own.HoleAt, own.Error
+		c.LastEpoch = own.LastEpoch
+		c.EndOffset = own.EndOffset
+		c.HoleAt = own.HoleAt
+		c.Error = own.Error
 		if c.Error == "" && node.State != report.Active {
 			c.Error = "it is " + node.State
 		}

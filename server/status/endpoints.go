@@ -86,7 +86,9 @@ func (r *Reporter) buildResponse(ctx context.Context, caller authorizer.Rights, 
 	q, err := r.Query(ctx, u.Query().Get("topic"))
 	response := report.StatusResponse{Status: http.StatusOK, Stale: q.Stale}
 	if err == nil {
-		q.url, q.caller, q.filter = u, caller, redactionFilter(caller)
+		q.url = u
+		q.caller = caller
+		q.filter = redactionFilter(caller)
 		response.Body, err = build(r, ctx, q)
 	}
 	switch {

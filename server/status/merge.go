@@ -88,7 +88,9 @@ func mergeTierRows(p *image.Partition, rows []report.TierPartition) report.TierP
 	}
 	row.LastError = joinMessages(row.LastError, others.String())
 	if note := nonLeaderNote(p, row.ReportedBy); note != "" {
-		row.LastError, row.Upload, row.LeaderMissing = joinMessages(note, row.LastError), report.Upload{}, true
+		row.LastError = joinMessages(note, row.LastError)
+		row.Upload = report.Upload{}
+		row.LeaderMissing = true
 	}
 	return row
 }
@@ -209,7 +211,11 @@ func (r *Reporter) mergePartition(q Query, index int32, answers map[cluster.Brok
 			row, source = one, id
 		}
 	}
-	row.Leader, row.LeaderEpoch, row.Replicas, row.ISR, row.Copies = p.Leader, p.LeaderEpoch, p.Replicas, append([]cluster.BrokerID{}, p.ISR...), copies
+	row.Leader = p.Leader
+	row.LeaderEpoch = p.LeaderEpoch
+	row.Replicas = p.Replicas
+	row.ISR = append([]cluster.BrokerID{}, p.ISR...)
+	row.Copies = copies
 	row.Offline = cmp.Or(row.Offline, nonLeaderNote(p, source))
 	return row
 }

@@ -25,7 +25,10 @@ func (r *Reporter) Mirrors(ctx context.Context, q Query) (all report.Mirrors, _ 
 	statuses, unanswered := r.Parts.Mirrors.Status(ctx, q.url.Query().Get("name"), q.url.Query().Get("topic"))
 	v := mirrorViewer{q.caller}
 	all.Mirrors = editedCopy(statuses, func(s *mirror.Status) {
-		s.Topics, s.Groups, s.Problems, s.Notes = v.topics(s.Topics), v.groups(s.Groups), v.findings(s.Problems), v.findings(s.Notes)
+		s.Topics = v.topics(s.Topics)
+		s.Groups = v.groups(s.Groups)
+		s.Problems = v.findings(s.Problems)
+		s.Notes = v.findings(s.Notes)
 		s.Promoted = slices.DeleteFunc(slices.Clone(s.Promoted), q.hidesTopic)
 	})
 	for _, id := range slices.Sorted(maps.Keys(unanswered)) {
@@ -54,7 +57,9 @@ func MirrorActions(mirrors *mirrorcoord.Coordinator, caller authorizer.Rights, b
 			timeout, _ := time.ParseDuration(query.Get("timeout")) // it is optional
 			p, err := apply(ctx, mirrorcoord.PromotionRequest{Mirror: query.Get("name"), Topics: query["topic"], Execute: query.Get("execute") == "true", Timeout: timeout})
 			p.Topics, p.Groups = v.topics(p.Topics), v.groups(p.Groups)
-			p.Obstacles, p.Notes, p.Failures = v.findings(p.Obstacles), v.findings(p.Notes), v.findings(p.Failures)
+			p.Obstacles = v.findings(p.Obstacles)
+			p.Notes = v.findings(p.Notes)
+			p.Failures = v.findings(p.Failures)
 			return p, err
 		}
 	}

@@ -90,8 +90,13 @@ func (r *Reporter) describePartition(t *image.Topic, index int32) report.Partiti
 	}
 	s := o.Status
 	summary, _ := r.Meta.Catalog().Summary(tp)
-	p.LogStartOffset, p.LocalStartOffset, p.RemoteEndOffset = s.LogStartOffset, s.LocalLogStartOffset, s.RemoteEndOffset
-	p.HighWatermark, p.LogEndOffset, p.LocalBytes, p.RemoteBytes = s.HighWatermark, s.LogEndOffset, s.LocalBytes, summary.LiveBytes
+	p.LogStartOffset = s.LogStartOffset
+	p.LocalStartOffset = s.LocalLogStartOffset
+	p.RemoteEndOffset = s.RemoteEndOffset
+	p.HighWatermark = s.HighWatermark
+	p.LogEndOffset = s.LogEndOffset
+	p.LocalBytes = s.LocalBytes
+	p.RemoteBytes = summary.LiveBytes
 	p.Seals, p.NextRetention = describeNextSegmentRoll(o, r.Now()), nextRetentionText(o)
 	if n := len(s.Segments); n > 0 {
 		p.ActiveOffset = new(s.Segments[n-1].Base)

@@ -48,7 +48,9 @@ func (m *trafficMeter) measure(read func() trafficCounts) map[string]report.Rate
 		m.at, m.counts = time.Now(), read()
 		time.Sleep(trafficWindowMin)
 	}
-	now, counts, rates := time.Now(), read(), map[string]report.Rate{}
+	now := time.Now()
+	counts := read()
+	rates := map[string]report.Rate{}
 	seconds := now.Sub(m.at).Seconds()
 	for replica, c := range counts {
 		if before := m.counts[replica]; c.in != before.in || c.out != before.out {
@@ -56,7 +58,9 @@ func (m *trafficMeter) measure(read func() trafficCounts) map[string]report.Rate
 			rates[id] = rates[id].Plus(report.Rate{In: float64(c.in-before.in) / seconds, Out: float64(c.out-before.out) / seconds})
 		}
 	}
-	m.at, m.counts, m.rates = now, counts, rates
+	m.at = now
+	m.counts = counts
+	m.rates = rates
 	return rates
 }
 

@@ -49,7 +49,9 @@ func (q Query) addCrossZoneTraffic(status *report.Tier, answers map[cluster.Brok
 	}
 	zones.ZoneEstimate = *billing.NewZoneEstimate(q.img, q.includesTopic, readings, first.Bucket, first.Prices)
 	if !q.caller.MayList(endpointRights[report.ClientsPath], access.Cluster, access.ClusterName) {
-		zones.Clients, zones.HeldBack, zones.ClientsHidden = nil, nil, true
+		zones.Clients = nil
+		zones.HeldBack = nil
+		zones.ClientsHidden = true
 	}
 	status.Zones = &zones
 }

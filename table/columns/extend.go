@@ -198,7 +198,9 @@ func (e *layoutExtender) addColumn(parent *column, l label, t *node) {
 	if !e.spend(1, len(l.Field)) {
 		return
 	}
-	noun, name, as := "field", l.Field, t.kind.String()
+	noun := "field"
+	name := l.Field
+	as := t.kind.String()
 	if t.named() {
 		as = shortName(t.name)
 	}

@@ -160,7 +160,9 @@ var (
 )
 
 func (j *jsonTypeBuilder) populateNode(t *node, name string, schemas []*jsonschema.Schema) *node {
-	t.kind, t.name, t.json = jsonTypes[name], name, true
+	t.kind = jsonTypes[name]
+	t.name = name
+	t.json = true
 	properties := map[string]*jsonschema.Schema{}
 	var items, additional *jsonschema.Schema
 	for _, p := range slices.Backward(schemas) {

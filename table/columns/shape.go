@@ -223,7 +223,11 @@ type decoding struct {
 }
 
 func (d *decoding) reset() {
-	d.arena, d.budget, d.size, d.partial, d.lost = d.arena[:0], format.ValueBudget(), 0, false, nil
+	d.arena = d.arena[:0]
+	d.budget = format.ValueBudget()
+	d.size = 0
+	d.partial = false
+	d.lost = nil
 }
 
 func (d *decoding) spend(values, bytes int) error {

@@ -95,7 +95,9 @@ func (s *session) addChunk(ctx context.Context, chunk *source.Chunk) error {
 		}
 		day := rules.DayOf(columns.TimestampMillis(record))
 		p.held[day] = append(p.held[day], bufferedRecord{record, reading})
-		p.to.Offsets[i], p.to.Epochs[i], p.to.Sums[i] = record.Offset+1, record.LeaderEpoch, source.Checksum(record)
+		p.to.Offsets[i] = record.Offset + 1
+		p.to.Epochs[i] = record.LeaderEpoch
+		p.to.Sums[i] = source.Checksum(record)
 		p.rows, p.heldBytes = p.rows+1, p.heldBytes+recordOverheadBytes+recordHeaderOverheadBytes*len(record.Headers)
 		bytes += len(record.Key) + len(record.Value)
 		if len(p.held) >= bufferedDaysMax {
@@ -104,7 +106,9 @@ func (s *session) addChunk(ctx context.Context, chunk *source.Chunk) error {
 			}
 		}
 	}
-	p.to.Offsets[i], p.to.Epochs[i], p.to.Sums[i] = chunk.Next, chunk.Epoch, chunk.Sum
+	p.to.Offsets[i] = chunk.Next
+	p.to.Epochs[i] = chunk.Epoch
+	p.to.Sums[i] = chunk.Sum
 	p.bytes += int64(bytes)
 	s.Stats.Records.Add(int64(len(chunk.Records)))
 	s.Stats.Bytes.Add(int64(bytes))

@@ -211,7 +211,9 @@ func (s *session) read(ctx context.Context) error {
 func (s *session) recordEndOffsets(endOffsets []int64, millis int64) {
 	to := &s.pending.to
 	for i := 0; i < 2 && to.Lag(s.ends) == 0; i++ { // the new ends may be reached too
-		to.CompleteMs, s.ends, s.endsMs = max(to.CompleteMs, s.endsMs), endOffsets, millis
+		to.CompleteMs = max(to.CompleteMs, s.endsMs)
+		s.ends = endOffsets
+		s.endsMs = millis
 	}
 }
 

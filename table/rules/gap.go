@@ -98,7 +98,9 @@ func (p Position) AfterGaps(gaps Gaps, log TopicState) Position {
 		if g.Cause == Recreated {
 			return StartPosition(log.TopicID, log.Starts)
 		}
-		p.Offsets[g.Partition], p.Epochs[g.Partition], p.Sums[g.Partition] = g.Resume, NoEpoch, 0
+		p.Offsets[g.Partition] = g.Resume
+		p.Epochs[g.Partition] = NoEpoch
+		p.Sums[g.Partition] = 0
 	}
 	return p
 }

@@ -129,7 +129,9 @@ func Expire(snapshots []Snapshot, refs []Ref, table Keep, now time.Time) (snapsh
 				kept = true
 			default:
 				kept = kept || depths[j] < max(ref.Snapshots, 1) || young(ref.Keep, usual || !main)
-				inBranch, refs[j].Head, depths[j] = true, s.Parent, depths[j]+1
+				inBranch = true
+				refs[j].Head = s.Parent
+				depths[j] = depths[j] + 1
 			}
 		}
 		if !kept && (inBranch || !young(table, usual)) {

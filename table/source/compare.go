@@ -35,7 +35,10 @@ func (r *Reader) batchAt(ctx context.Context, partition int32, offset int64) (*k
 	ctx, cancel := r.topic.withTimeout(ctx)
 	defer cancel()
 	p := kmsg.NewFetchRequestTopicPartition()
-	p.Partition, p.FetchOffset, p.PartitionMaxBytes, p.CurrentLeaderEpoch = partition, offset, 1, r.metadata.epochs[partition]
+	p.Partition = partition
+	p.FetchOffset = offset
+	p.PartitionMaxBytes = 1
+	p.CurrentLeaderEpoch = r.metadata.epochs[partition]
 	req := r.newFetchRequest([]kmsg.FetchRequestTopicPartition{p})
 	// Wait long, since the batch may be in tiered storage, unless a partition is already failing: an outage must not delay the
 	// other partitions repeatedly.

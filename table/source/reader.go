@@ -148,7 +148,9 @@ func (r *Reader) receive(ctx context.Context) error {
 		if l.topicID() != r.position.TopicID {
 			return r.position.Gaps(rules.TopicState{TopicID: l.topicID()})
 		}
-		r.metadata, r.metadataAt, r.position = l, time.Now(), r.position.WithPartitions(len(l.leaders))
+		r.metadata = l
+		r.metadataAt = time.Now()
+		r.position = r.position.WithPartitions(len(l.leaders))
 		r.parts = append(r.parts, make([]partitionState, len(r.position.Offsets)-len(r.parts))...)
 	}
 	r.sendFetches()
@@ -183,7 +185,9 @@ func (r *Reader) sendFetches() {
 		var asked []kmsg.FetchRequestTopicPartition
 		for _, i := range partitions {
 			p := kmsg.NewFetchRequestTopicPartition()
-			p.Partition, p.PartitionMaxBytes, p.CurrentLeaderEpoch = i, partitionFetchMaxBytes, r.metadata.epochs[i]
+			p.Partition = i
+			p.PartitionMaxBytes = partitionFetchMaxBytes
+			p.CurrentLeaderEpoch = r.metadata.epochs[i]
 			p.FetchOffset, p.LastFetchedEpoch = r.position.Offsets[i], r.position.Epochs[i]
 			asked = append(asked, p)
 		}
@@ -198,7 +202,9 @@ func (r *Reader) sendFetches() {
 
 func (r *Reader) newFetchRequest(partitions []kmsg.FetchRequestTopicPartition) *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
-	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(fetchWait.Milliseconds()), 1, fetchMaxBytes
+	req.MaxWaitMillis = int32(fetchWait.Milliseconds())
+	req.MinBytes = 1
+	req.MaxBytes = fetchMaxBytes
 	req.IsolationLevel, req.SessionEpoch = readCommitted, -1
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: r.topic.Name, TopicID: r.metadata.id, Partitions: partitions}}
 	return req
@@ -221,7 +227,9 @@ func (r *Reader) fetch(req *kmsg.FetchRequest, leader int32, partitions []int32)
 }
 
 func (r *Reader) recordError(partition int32, err error) {
-	r.parts[partition].lastErr, r.parts[partition].since, r.parts[partition].compared = err, time.Now(), false
+	r.parts[partition].lastErr = err
+	r.parts[partition].since = time.Now()
+	r.parts[partition].compared = false
 	r.metadataAt = time.Time{}
 }
 
@@ -282,13 +290,18 @@ func (r *Reader) readPartition(ctx context.Context, u *kmsg.FetchResponseTopicPa
 		}
 	}
 	p.compared = p.compared || compare || !hasRead
-	p.checked, p.lastErr, p.end, p.endMs = true, nil, max(p.end, u.LastStableOffset), p.askedMs
+	p.checked = true
+	p.lastErr = nil
+	p.end = max(p.end, u.LastStableOffset)
+	p.endMs = p.askedMs
 	chunk := r.decodeChunk(u)
 	chunk.Uncompared = compare && sum == 0
 	if chunk.Next == offset && (!compare || p.lastErr != nil) {
 		return nil, nil //nolint:nilnil // see the comment
 	}
-	r.position.Offsets[i], r.position.Epochs[i], r.position.Sums[i] = chunk.Next, chunk.Epoch, chunk.Sum
+	r.position.Offsets[i] = chunk.Next
+	r.position.Epochs[i] = chunk.Epoch
+	r.position.Sums[i] = chunk.Sum
 	return chunk, nil
 }
 
@@ -310,7 +323,9 @@ func (r *Reader) decodeChunk(u *kmsg.FetchResponseTopicPartition) *Chunk {
 	if next <= offset {
 		return chunk
 	}
-	chunk.Records, chunk.Next, chunk.Bytes = read.Records, next, fetched+unpacker.bytes
+	chunk.Records = read.Records
+	chunk.Next = next
+	chunk.Bytes = fetched + unpacker.bytes
 	for _, b := range batches {
 		if b.base >= next || b.next <= offset {
 			continue

@@ -59,7 +59,11 @@ func dropIncompleteColumnBounds(footer *metadata.FileMetaData, nans map[int]int6
 		}
 		for _, group := range footer.RowGroups {
 			if s := group.Columns[i].MetaData.Statistics; partial && s != nil {
-				s.Min, s.Max, s.MinValue, s.MaxValue, changed = nil, nil, nil, nil, true
+				s.Min = nil
+				s.Max = nil
+				s.MinValue = nil
+				s.MaxValue = nil
+				changed = true
 			}
 		}
 	}

@@ -134,7 +134,9 @@ func (b *buffer) Write(p []byte) (int, error) {
 		}
 		last := &b.blocks[len(b.blocks)-1]
 		n := min(len(rest), bufferBlockBytes-len(*last))
-		*last, rest, b.size = append(*last, rest[:n]...), rest[n:], b.size+int64(n)
+		*last = append(*last, rest[:n]...)
+		rest = rest[n:]
+		b.size = b.size + int64(n)
 	}
 	return len(p), nil
 }

@@ -133,7 +133,10 @@ func (t *Table) merge(ctx context.Context, inputs map[string]fileEntry) (outputs
 	tasks, found := map[rules.Day][]table.FileScanTask{}, map[string]bool{}
 	for _, task := range planned {
 		if e, wanted := inputs[task.File.FilePath()]; wanted && !found[e.Path] {
-			task.Residual, task.Start, task.Length = nil, 0, e.Bytes // the whole file, even if the scan has split it
+			// The task reads the whole file, even if the scan has split it.
+			task.Residual = nil
+			task.Start = 0
+			task.Length = e.Bytes
 			tasks[e.day], found[e.Path] = append(tasks[e.day], task), true
 		}
 	}

@@ -160,7 +160,11 @@ func (t *Table) Load(ctx context.Context) error {
 	if byDay < 0 {
 		return rules.Stopf("the table is no longer partitioned by the day of %s; restore that column and that partitioning", columns.Timestamp)
 	}
-	t.meta, t.layout, t.metaURL, t.position, t.spec = meta, layout, url, position, specs[byDay]
+	t.meta = meta
+	t.layout = layout
+	t.metaURL = url
+	t.position = position
+	t.spec = specs[byDay]
 	t.positionAt = 0
 	if gap == nil {
 		t.positionAt = orZero(meta.CurrentSnapshot()).SnapshotID

@@ -394,7 +394,9 @@ func (a *Archiver) runWorker() {
 		}
 		t := a.ready[0]
 		a.ready = a.ready[1:]
-		t.queued, t.running, t.wokenWhileRunning = false, true, false
+		t.queued = false
+		t.running = true
+		t.wokenWhileRunning = false
 		a.runningTasks++
 		a.mu.Unlock()
 		more, err := a.archivePartition(a.ctx, t)

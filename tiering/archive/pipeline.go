@@ -211,7 +211,9 @@ func (p *uploadPipeline) publish(ctx context.Context) error {
 
 // recordPublished updates the byte budget, the timeout and the metrics after a segment is published.
 func (p *uploadPipeline) recordPublished(f *uploadAttempt) {
-	a, span, took := p.a, f.in.span, time.Since(f.began)
+	a := p.a
+	span := f.in.span
+	took := time.Since(f.began)
 	close(f.published)
 	p.published = span.End
 	p.budget = float64(f.bytesInFlight) * a.cfg.UploadDeadline.Seconds() / deadlineSafetyFactor / max(took, time.Millisecond).Seconds()

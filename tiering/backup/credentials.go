@@ -69,7 +69,9 @@ func snapshotWithAllowedCredentials(img *image.Image, self config.Broker, previo
 // setAccess stores users, ACLs and quotas in the snapshot. If allowedCredentials is not nil, SCRAM credentials that
 // it does not contain are left out.
 func (s *Snapshot) setAccess(tables access.Tables, allowedCredentials *access.Tables) {
-	s.Access, s.UsersLeftOut, s.UserNames = nil, 0, nil
+	s.Access = nil
+	s.UsersLeftOut = 0
+	s.UserNames = nil
 	if allowedCredentials != nil {
 		var leftOut []access.Row
 		for c := range tables.Credentials.All() {

@@ -218,7 +218,10 @@ func (f *Flusher) advanceFlushOnBrokers(ctx context.Context, img *image.Image, o
 	}
 	for i := range after { // a leader may not have heard of a bad object yet, or run an older release
 		if it, damage := &after[i], f.Writer.cfg.Damage(after[i].Partition); it.Done && damage != nil {
-			it.Done, it.Held, it.Damaged, it.Why = false, true, true, damage.Error()
+			it.Done = false
+			it.Held = true
+			it.Damaged = true
+			it.Why = damage.Error()
 		}
 	}
 	return after
@@ -226,7 +229,9 @@ func (f *Flusher) advanceFlushOnBrokers(ctx context.Context, img *image.Image, o
 
 // applyResults updates the flush's progress and open items from the items that the brokers returned.
 func (run *flushRun) applyResults(img *image.Image, offsetsTopic string, items []FlushItem, now time.Time) {
-	s, left, cause := &run.state, int64(0), ""
+	s := &run.state
+	left := int64(0)
+	cause := ""
 	run.open, s.Waiting = nil, ""
 	for _, it := range items {
 		gap, broker := it.locate(img, offsetsTopic)
@@ -255,5 +260,7 @@ func (run *flushRun) applyResults(img *image.Image, offsetsTopic string, items [
 		}
 	}
 	s.TotalBytes = max(s.TotalBytes, left)
-	s.Bytes, s.Left, s.Done = s.TotalBytes-left, len(run.open), len(run.open) == 0
+	s.Bytes = s.TotalBytes - left
+	s.Left = len(run.open)
+	s.Done = len(run.open) == 0
 }

@@ -100,7 +100,10 @@ func (k *Writer) advancePartitionFlush(it *FlushItem) error {
 	}
 	it.Damaged = damage != nil
 	if !it.Sealed {
-		it.Sealed, it.Start, it.End, it.Generation = true, sum.LogStart, s.LogEndOffset, sum.Generation
+		it.Sealed = true
+		it.Start = sum.LogStart
+		it.End = s.LogEndOffset
+		it.Generation = sum.Generation
 	}
 	it.End = min(it.End, s.LogEndOffset) // a new leader may lack records that were not committed
 	if n := len(s.Segments); n > 0 && max(s.Segments[n-1].Base, uploadedEndOffset(&s)) < it.End {

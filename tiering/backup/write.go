@@ -276,7 +276,9 @@ func (k *Writer) updateBackupObject(ctx context.Context, id Series, s *seriesSta
 	case trigger.mustAwaitRecovery(k.cfg.Image(), id):
 		return errRecovering
 	case at != s.at:
-		s.known, s.at, s.checks = s.known && at.term == s.at.term, at, 0
+		s.known = s.known && at.term == s.at.term
+		s.at = at
+		s.checks = 0
 	case s.known && s.checks > 1 && trigger == onTick:
 		return nil
 	}
@@ -335,7 +337,9 @@ func (k *Writer) writeIfChanged(ctx context.Context, layout manifest.Layout, id 
 	if err != nil {
 		return err
 	}
-	s.known, s.sum, s.access = true, c.sum, c.access
+	s.known = true
+	s.sum = c.sum
+	s.access = c.access
 	s.names = append(slices.DeleteFunc(s.names, func(n ObjectName) bool { return n.Epoch != name.Epoch }), name)
 	k.deleteOldBackupVersions(ctx, layout, s)
 	return nil
@@ -365,7 +369,9 @@ func (k *Writer) deleteOldBackupVersions(ctx context.Context, layout manifest.La
 
 // loadStoredBackupVersions lists the versions of a backup object and reads the newest. A damaged version never counts as up to date.
 func (k *Writer) loadStoredBackupVersions(ctx context.Context, layout manifest.Layout, first ObjectName, s *seriesState) error {
-	s.names, s.sum, s.access = nil, digest{}, nil
+	s.names = nil
+	s.sum = digest{}
+	s.access = nil
 	for info, err := range k.cfg.Store.List(ctx, first.SeriesPrefix(layout), "") {
 		if err != nil {
 			return err

@@ -83,7 +83,9 @@ type ZoneEstimate struct {
 // NewZoneEstimate sums the brokers' readings of the shown topics.
 func NewZoneEstimate(img *image.Image, includeTopic func(*image.Topic) bool, readings map[cluster.BrokerID]*ZoneReading, bucket config.Bucket, prices config.Prices) *ZoneEstimate {
 	e := &ZoneEstimate{ZoneCost: newZoneCost(), Topics: []*ZoneTopic{}, Direct: map[string]Bytes{}, Prices: config.Prices{}}
-	flows, clients, heldBack := map[cluster.TopicID][]FlowBytes{}, map[traffic.Identity]Bytes{}, map[traffic.Identity]Bytes{}
+	flows := map[cluster.TopicID][]FlowBytes{}
+	clients := map[traffic.Identity]Bytes{}
+	heldBack := map[traffic.Identity]Bytes{}
 	plan := newSavingEstimator(img, bucket)
 	for _, b := range img.Brokers() {
 		r := readings[b.ID]

@@ -36,8 +36,12 @@ func (b *circuitBreaker) record(period int, err error, now time.Time) (tripped b
 	switch {
 	case period != b.period:
 	case err != nil:
-		b.cause, b.refused, b.probeAt = err, now, now.Add(backoff.Pause(b.trips, probeBackoffMin, probeBackoffMax))
-		b.period, b.trips, b.successes = b.period+1, b.trips+1, 0
+		b.cause = err
+		b.refused = now
+		b.probeAt = now.Add(backoff.Pause(b.trips, probeBackoffMin, probeBackoffMax))
+		b.period = b.period + 1
+		b.trips = b.trips + 1
+		b.successes = 0
 		return true
 	default:
 		if b.successes++; b.successes >= successesToResetBackoff {

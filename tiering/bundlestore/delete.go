@@ -171,7 +171,9 @@ func (d *deleter) deleteExpired(ctx context.Context) error {
 	store, age := d.s.cfg.Store, d.s.cfg.Settings.Retention+modTimePrecision
 	prefix, began := manifest.BundlePrefix(store.Location()), time.Now()
 	uses := d.s.uses.Load()
-	d.listed, d.uses, d.found = time.Time{}, uses, d.found || uses != d.uses
+	d.found = d.found || uses != d.uses
+	d.listed = time.Time{}
+	d.uses = uses
 	if err := d.protectBundlesDuringRecovery(ctx); err != nil {
 		return err
 	}

@@ -24,7 +24,9 @@ func keyOf(where objstore.Location, id bundle.ID) string {
 
 // assembleBundle copies the parts into a bundle, which has no ID yet.
 func assembleBundle(parts []bundle.Part) *bundle.StoredBundle {
-	size, order, sets := len(header), make([]int, len(parts)), make([][]cluster.BrokerID, len(parts))
+	size := len(header)
+	order := make([]int, len(parts))
+	sets := make([][]cluster.BrokerID, len(parts))
 	for i, p := range parts {
 		size += len(p.Records)
 		order[i], sets[i] = i, slices.Clone(p.Replicas)

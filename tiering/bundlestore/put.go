@@ -74,7 +74,9 @@ func (s *Store) putHedged(caller context.Context, body objstore.Body) (bundle.ID
 	}
 	ctx, cancel := context.WithCancel(s.ctx)
 	defer cancel()
-	outcomes, sent, failed := make(chan outcome, 2), 0, 0
+	outcomes := make(chan outcome, 2)
+	sent := 0
+	failed := 0
 	send := func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()

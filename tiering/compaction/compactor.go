@@ -270,7 +270,10 @@ func (c *Compactor) recordWorkerOutcome(turn *workerTurn, err error, backoff tim
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.workers.End(t.interrupt == nil)
-	t.running, t.interrupt, t.ended, t.more = false, nil, time.Now(), err != nil || turn.worked || turn.waits
+	t.running = false
+	t.interrupt = nil
+	t.ended = time.Now()
+	t.more = err != nil || turn.worked || turn.waits
 	t.pause = max(min(backoff, t.settings.MaxCompactionLag/8), scanIntervalMin)
 	switch {
 	case failed:

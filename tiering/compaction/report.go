@@ -47,7 +47,10 @@ func (c *Compactor) Status(tp cluster.TopicPartition) (Status, bool) {
 		c.mu.Unlock()
 		return Status{}, false
 	}
-	out, failure, running, retryIn := t.planSummary, t.failure, t.running, t.pause-time.Since(t.ended)
+	out := t.planSummary
+	failure := t.failure
+	running := t.running
+	retryIn := t.pause - time.Since(t.ended)
 	c.mu.Unlock()
 
 	s := out.status

@@ -143,7 +143,9 @@ func (r *rewrite) filterInputs(ctx context.Context, file disk.File) (segmentobje
 		if err != nil {
 			return source, err
 		}
-		source.LastEpoch, source.Epochs, source.ProducerSnapshot = o.Object.LastEpoch, joinEpochs(source.Epochs, x.Epochs()), x.ProducerSnapshot()
+		source.LastEpoch = o.Object.LastEpoch
+		source.Epochs = joinEpochs(source.Epochs, x.Epochs())
+		source.ProducerSnapshot = x.ProducerSnapshot()
 		delete(r.task.readFailures, o.ID)
 	}
 	source.Aborted = r.filter.abortedTxns(r.span.End)
@@ -300,7 +302,10 @@ func (r *rewrite) reindex(id cluster.SegmentID, bytes int64) error {
 		return err
 	}
 	counts := r.filter.counts
-	counts.Base, counts.Next, counts.Bytes, counts.Object.ID = r.span.Base, r.span.End, bytes, id
+	counts.Base = r.span.Base
+	counts.Next = r.span.End
+	counts.Bytes = bytes
+	counts.Object.ID = id
 	if r.span.End <= r.filter.purge {
 		counts.Object.NeededMarkers = removableMarkers(counts)
 	}

@@ -328,7 +328,9 @@ func (o *Ownership) handleNewClaim(ctx context.Context, c Claim, knownIncarnatio
 		l.mine = c
 		now := time.Now()
 		l.mu.Lock()
-		l.state, l.renewed, l.deleteNotBefore = leaseHeld, now.Add(-l.duration()), now.Add(l.duration())
+		l.state = leaseHeld
+		l.renewed = now.Add(-l.duration())
+		l.deleteNotBefore = now.Add(l.duration())
 		l.mu.Unlock()
 		return o.extendClaim(ctx)
 	case slices.Contains(knownIncarnations, c.Incarnation):
@@ -393,7 +395,9 @@ func (o *Ownership) acquireClaim(ctx context.Context, location string, record cl
 	l.mine = claim
 	now := time.Now()
 	l.mu.Lock()
-	l.state, l.renewed, l.deleteNotBefore = leaseHeld, began, now.Add(deleteDelay)
+	l.state = leaseHeld
+	l.renewed = began
+	l.deleteNotBefore = now.Add(deleteDelay)
 	l.mu.Unlock()
 	o.cfg.Logger.Debug("the object store is claimed by this process", "claim", number, "incarnation", l.incarnation)
 	return nil
@@ -553,7 +557,9 @@ func (o *Ownership) putClaim(ctx context.Context, c *Claim, ifAbsent bool) error
 }
 
 func (o *Ownership) writeClaim(ctx context.Context, c *Claim, ifAbsent bool) error {
-	c.Format, c.ClusterID, c.RenewedMs = formatVersion, o.cfg.ClusterID, time.Now().UnixMilli()
+	c.Format = formatVersion
+	c.ClusterID = o.cfg.ClusterID
+	c.RenewedMs = time.Now().UnixMilli()
 	b, err := json.Marshal(c)
 	if err != nil {
 		return err

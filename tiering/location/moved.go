@@ -23,7 +23,9 @@ func checkStoreHasLiveSegments(ctx context.Context, store objstore.Store, c watc
 	for _, t := range c.DeletedTopics() {
 		deleted[t.Topic] = true
 	}
-	total, bad, example := 0, 0, ""
+	total := 0
+	bad := 0
+	example := ""
 	for tp := range c.Partitions() {
 		sum, _ := c.Summary(tp)
 		if sum.LiveCount == 0 || deleted[tp.Topic] {

@@ -259,7 +259,9 @@ func (o *Ownership) latestOwnerKey(ctx context.Context) (string, error) {
 // PutOwner writes an owner object for this cluster, with the Generation and LocationID of owner. It returns
 // objstore.ErrExists if an owner object of that generation already exists.
 func (o *Ownership) PutOwner(ctx context.Context, owner Owner) error {
-	owner.Format, owner.ClusterID, owner.CreatedMs = formatVersion, o.cfg.ClusterID, time.Now().UnixMilli()
+	owner.Format = formatVersion
+	owner.ClusterID = o.cfg.ClusterID
+	owner.CreatedMs = time.Now().UnixMilli()
 	b, err := json.Marshal(owner)
 	if err != nil {
 		return err

@@ -355,7 +355,9 @@ func (d *decoder) segments() []Segment {
 		if d.compacted {
 			flags := d.uvarintMax(flagRewritten | flagImported)
 			o.Rewritten, o.Imported = flags&flagRewritten != 0, flags&flagImported != 0
-			s.FilteredAt, s.Generation, s.UploadedMs = cluster.Offset(d.varint()), d.nonNegative(), d.varint()
+			s.FilteredAt = cluster.Offset(d.varint())
+			s.Generation = d.nonNegative()
+			s.UploadedMs = d.varint()
 		}
 		end, key = s.End, strings.Clone(s.Key)
 		list = append(list, s)

@@ -93,7 +93,9 @@ func (p *Plan) copyObject(ctx context.Context, name string) (copied bool, err er
 	if ctx.Err() != nil {
 		return false, context.Cause(ctx)
 	}
-	from, to, size := p.from.key(name), p.to.key(name), p.from.sizes[name]
+	from := p.from.key(name)
+	to := p.to.key(name)
+	size := p.from.sizes[name]
 	var body objstore.Body
 	options := objstore.PutOptions{HasCRC: true}
 	if strings.HasSuffix(name, manifest.SegmentSuffix) {
@@ -107,7 +109,9 @@ func (p *Plan) copyObject(ctx context.Context, name string) (copied bool, err er
 		if err != nil {
 			return false, err
 		}
-		body, size, options.CRC32C = objstore.NewBytesBody(data), int64(len(data)), objstore.CRC32C(data)
+		body = objstore.NewBytesBody(data)
+		size = int64(len(data))
+		options.CRC32C = objstore.CRC32C(data)
 	}
 	if _, there := p.to.sizes[name]; there {
 		if same, err := objstore.ObjectMatches(ctx, p.to.Store, to, size, options.CRC32C); same || err != nil {

@@ -84,7 +84,9 @@ func firstResponse(first, second *attempt, answers <-chan getResponse) getRespon
 			second.end(won.err)
 			return <-answers
 		}
-		loser, first.slot, second.slot = first, false, true
+		loser = first
+		first.slot = false
+		second.slot = true
 	}
 	loser.watchdog.cancel(context.Canceled)
 	if lost := <-answers; lost.err == nil {

@@ -59,7 +59,9 @@ func buildSegmentChain(sum catalog.Summary, start cluster.Offset, localBases []c
 			s.Base = from
 		}
 		c.segments = append(c.segments, s.RestoredSegment)
-		c.batchBase, end, epoch = c.segments[0].Base, s.End, s.Object.LastEpoch
+		c.batchBase = c.segments[0].Base
+		end = s.End
+		epoch = s.Object.LastEpoch
 	}
 	if from := max(end, start); len(localBases) > 0 && localBases[0] > from {
 		c.lost = append(c.lost, locallog.MissingRange{From: from, To: localBases[0]})

@@ -54,8 +54,13 @@ func (p *planner) findTopics() []*foundTopic {
 	}
 	takeDeleted := func(clusterID string, id cluster.TopicID, d image.DeletedTopic) {
 		if t := all[id]; t != nil {
-			t.own, t.Replication, t.TieredByDefault = d.Configs, d.Replication, d.TieredByDefault
-			t.clusterID, t.described, t.seenMs, t.deletedEpoch = clusterID, true, d.DeletedMs, d.LeaderEpoch
+			t.own = d.Configs
+			t.Replication = d.Replication
+			t.TieredByDefault = d.TieredByDefault
+			t.clusterID = clusterID
+			t.described = true
+			t.seenMs = d.DeletedMs
+			t.deletedEpoch = d.LeaderEpoch
 		}
 	}
 	for i := range slices.Backward(v.backups) {
@@ -76,12 +81,16 @@ func (p *planner) findTopics() []*foundTopic {
 	}
 	for _, d := range v.deleted {
 		t := find(d.Topic)
-		t.Name, t.Partitions, t.deletedMs = d.Name, max(t.Partitions, d.Partitions), d.DeletedMs
+		t.Name = d.Name
+		t.Partitions = max(t.Partitions, d.Partitions)
+		t.deletedMs = d.DeletedMs
 	}
 	for own := range v.img.Topics() {
 		t := find(own.ID)
 		t.existing, t.deletedMs = own, 0
-		t.Name, t.Configs, t.Partitions = own.Name, own.Configs, max(t.Partitions, int32(len(own.Partitions)))
+		t.Name = own.Name
+		t.Configs = own.Configs
+		t.Partitions = max(t.Partitions, int32(len(own.Partitions)))
 	}
 	// Sort by name and then by precedence: if several topics share a name, chooseTopics gives the name to the first.
 	return slices.SortedFunc(maps.Values(all), func(a, b *foundTopic) int {
@@ -103,23 +112,34 @@ func (p *planner) precedence(t *foundTopic) int {
 }
 
 func (t *foundTopic) mergeSnapshot(b *backup.Backup, saved *backup.Topic) {
-	t.saved, t.backup, t.seenMs = saved, b, b.Snapshot.CreatedMs
-	t.Name, t.Partitions, t.Replication = saved.Name, saved.Partitions, saved.Replication
-	t.own, t.TieredByDefault, t.clusterID, t.described = saved.Configs, saved.TieredByDefault, b.Snapshot.ClusterID, true
+	t.saved = saved
+	t.backup = b
+	t.seenMs = b.Snapshot.CreatedMs
+	t.Name = saved.Name
+	t.Partitions = saved.Partitions
+	t.Replication = saved.Replication
+	t.own = saved.Configs
+	t.TieredByDefault = saved.TieredByDefault
+	t.clusterID = b.Snapshot.ClusterID
+	t.described = true
 }
 
 // mergePartitions updates t from its partitions' manifests and footers. A manifest newer than the snapshot overrides
 // the configs.
 func (t *foundTopic) mergePartitions(partitions map[int32]*scannedPartition) {
 	for n, p := range partitions {
-		t.Name, t.Partitions, t.ahead = cmp.Or(t.Name, p.name), max(t.Partitions, n+1), t.ahead || p.ahead
+		t.Name = cmp.Or(t.Name, p.name)
+		t.Partitions = max(t.Partitions, n+1)
+		t.ahead = t.ahead || p.ahead
 		for _, c := range p.found {
 			if c.rank != inManifestRank && !t.described {
 				t.seenMs = max(t.seenMs, c.rank)
 			}
 		}
 		if m := p.final; m != nil {
-			t.Name, t.Partitions, t.deletedMs = m.TopicName, max(t.Partitions, m.PartitionCount), m.CreatedMs
+			t.Name = m.TopicName
+			t.Partitions = max(t.Partitions, m.PartitionCount)
+			t.deletedMs = m.CreatedMs
 		}
 		if m := p.manifest; m != nil {
 			t.Name, t.Partitions = m.TopicName, max(t.Partitions, m.PartitionCount)
@@ -129,7 +149,9 @@ func (t *foundTopic) mergePartitions(partitions map[int32]*scannedPartition) {
 		}
 	}
 	if m := t.manifest; m != nil && (!t.described || m.CreatedMs > t.seenMs) {
-		t.own, t.clusterID, t.seenMs = m.Configs, m.ClusterID, max(t.seenMs, m.CreatedMs)
+		t.own = m.Configs
+		t.clusterID = m.ClusterID
+		t.seenMs = max(t.seenMs, m.CreatedMs)
 	}
 }
 

@@ -86,7 +86,9 @@ func (l *recoveredChain) endAtUnfinishedUpload(from cluster.Offset) {
 		if lost.From < from || kept < 0 || slices.ContainsFunc(l.segments[kept:], func(s request.RestoredSegment) bool { return !manifest.IsOverlappingUpload(s.ID) }) {
 			continue
 		}
-		l.skippedObjects, l.segments, l.lost = len(l.segments)-kept, l.segments[:kept], l.lost[:gap]
+		l.skippedObjects = len(l.segments) - kept
+		l.segments = l.segments[:kept]
+		l.lost = l.lost[:gap]
 		return
 	}
 }

@@ -148,7 +148,9 @@ func (r *Recovery) Run(ctx context.Context, store objstore.Store, o Options) (re
 	p := r.planTopics()
 	storeErr := r.planRemoteSegmentRestore(ctx, store, p)
 	r.suspendDeletion(p)
-	lost, outrun, unverified := p.losses(), p.foldersBehindStore(), p.unverifiedFolders()
+	lost := p.losses()
+	outrun := p.foldersBehindStore()
+	unverified := p.unverifiedFolders()
 	// Every refusal comes before apply, so a refused start changes no topic and no segment (V2).
 	switch {
 	case ctx.Err() != nil:

@@ -73,7 +73,9 @@ func (s *Service) scanStore(ctx context.Context, j *job, owner location.Owner, t
 		return nil, err
 	}
 	known := s.cfg.Metadata.Catalog()
-	v.img, v.deleted, v.now = s.cfg.Metadata.Image(), known.DeletedTopics(), s.cfg.Now()
+	v.img = s.cfg.Metadata.Image()
+	v.deleted = known.DeletedTopics()
+	v.now = s.cfg.Now()
 	j.beginStep("reading manifests", 0)
 	reads, ctx := errgroup.WithContext(ctx)
 	reads.SetLimit(concurrentPartitionsMax)

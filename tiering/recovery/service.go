@@ -159,9 +159,13 @@ func (s *Service) startOrJoinJob(r Request, id string) (*job, error) {
 		defer close(j.ended)
 		plan, err := s.run(s.ctx, j)
 		j.update(func(p *Progress) {
-			p.State, p.Step, p.Plan = Done, "", plan
+			p.State = Done
+			p.Step = ""
+			p.Plan = plan
 			if err != nil {
-				p.State, p.Error, p.refusedLoss = Failed, err.Error(), errors.Is(err, errDataLossNotAccepted)
+				p.State = Failed
+				p.Error = err.Error()
+				p.refusedLoss = errors.Is(err, errDataLossNotAccepted)
 			}
 		})
 		if err != nil && r.Execute {

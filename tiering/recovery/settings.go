@@ -95,7 +95,9 @@ func (p *planner) planSettings(s savedSettings) {
 		p.planConfigChange(name, s.configs[name])
 	}
 	p.access = s.rows
-	p.plan.Credentials, p.plan.ACLs, p.plan.Quotas = s.tables.Credentials.Len(), s.tables.ACLs.Len(), s.tables.Quotas.Len()
+	p.plan.Credentials = s.tables.Credentials.Len()
+	p.plan.ACLs = s.tables.ACLs.Len()
+	p.plan.Quotas = s.tables.Quotas.Len()
 	if p.plan.Credentials+p.plan.ACLs > 0 {
 		p.warn(newFinding("revoked-rights-may-return"), access.RestoreWarning)
 	}

@@ -60,7 +60,9 @@ func (l *Log) RecordFinding(f Finding) {
 // ApplyVerifyResult records the objects that a verification found bad, and clears earlier failures of the objects it
 // found intact.
 func (l *Log) ApplyVerifyResult(v VerifyResult) {
-	began, bad, topics := time.Now().Add(-v.Took), map[string]bool{}, map[cluster.TopicID]bool{}
+	began := time.Now().Add(-v.Took)
+	bad := map[string]bool{}
+	topics := map[cluster.TopicID]bool{}
 	for _, f := range v.Bad {
 		bad[f.Key] = true
 	}

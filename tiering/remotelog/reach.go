@@ -121,7 +121,9 @@ func (l *Log) checkReplacementObjectsExist(tp cluster.TopicPartition) {
 // starts to look up the objects from there on.
 func (l *Log) queueLookupsLocked(tp cluster.TopicPartition, r *reachableRange, sum catalog.Summary) {
 	if r.generation != sum.Generation {
-		r.generation, r.end, r.notBefore = sum.Generation, r.from, time.Time{}
+		r.generation = sum.Generation
+		r.end = r.from
+		r.notBefore = time.Time{}
 		for i, o := range r.objects {
 			if seg, ok, err := l.cfg.Catalog.Find(tp, o.id); err != nil || !ok || seg.State != catalog.Live {
 				r.objects = r.objects[:i]
@@ -168,7 +170,9 @@ func (l *Log) runQueuedLookups() {
 			r.failures = 0
 			if r.end == at {
 				// The object may have been replaced during the lookup.
-				r.end, r.objects, r.generation = seg.End, append(r.objects, foundObject{seg.ID, seg.End}), generation
+				r.end = seg.End
+				r.objects = append(r.objects, foundObject{seg.ID, seg.End})
+				r.generation = generation
 			}
 			l.reach.queue = append(l.reach.queue, tp)
 		case err != nil:

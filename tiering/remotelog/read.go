@@ -105,7 +105,9 @@ func (l *Log) readSegment(ctx context.Context, reader *reader, seg catalog.Segme
 		return nil, none, err
 	}
 	sequential := reader.to > reader.from && (rd.Offset > reader.from || reader.pace.wanted > 0)
-	short, start, reach := reader.short, reader.position, int64(0)
+	short := reader.short
+	start := reader.position
+	reach := int64(0)
 	if reader.segment != seg.ID || reader.next != rd.Offset {
 		if sequential && rd.Offset == seg.Base {
 			l.recordCacheWait(reader, seg, 0, 1) // waiting for the index also counts as waiting for the store
@@ -199,7 +201,9 @@ func (r *objectRead) slice(start, to int64, rd partition.RemoteRead) (partition.
 		}
 		end, next = b.end(), b.next
 	}
-	r.from, r.seen, r.end = r.v.start, r.v.end, end
+	r.from = r.v.start
+	r.seen = r.v.end
+	r.end = end
 	out := partition.RemoteSlice{NextOffset: next, Bytes: int(end - first.position)}
 	out.Regions = r.v.takeRegions(first.position, end)
 	return out, nil

@@ -93,7 +93,9 @@ func (r *readerRegistry) rebalanceLocked(now time.Time) {
 		if !rd.busy && rd.pace.isIdle(now) {
 			r.abandon(rd.plan)
 			r.held -= rd.held
-			rd.demand, rd.held, rd.plan = 0, 0, readAheadPlan{}
+			rd.demand = 0
+			rd.held = 0
+			rd.plan = readAheadPlan{}
 		}
 		if rd.demand > 0 {
 			demands = append(demands, rd.demand)

@@ -136,7 +136,9 @@ func (w *batchWalker) next() (batchHeader, error) {
 	if h.Magic() != 2 || b.bytes < recordbatch.HeaderBytes || b.end() > w.limit || b.base < w.lastNext || b.next <= b.base {
 		return batchHeader{}, fmt.Errorf("%w: position %d", errMalformed, w.position)
 	}
-	w.position, w.lastNext, w.lastSize = b.end(), b.next, b.bytes
+	w.position = b.end()
+	w.lastNext = b.next
+	w.lastSize = b.bytes
 	return b, nil
 }
 

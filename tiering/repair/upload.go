@@ -113,7 +113,9 @@ func (r *Repairer) buildObject(p *partition.Partition, old catalog.Segment, in *
 // uploadAndSwap registers and uploads the new object, then replaces the old one in the catalog. A follower
 // uses its leader's epoch.
 func (r *Repairer) uploadAndSwap(p *partition.Partition, old catalog.Segment, object *segmentobject.Object, t *task) error {
-	tp, in, allowed := p.TopicPartition(), &t.intent, t.timeout.Scale(r.cfg.UploadDeadline)
+	tp := p.TopicPartition()
+	in := &t.intent
+	allowed := t.timeout.Scale(r.cfg.UploadDeadline)
 	span, epoch := in.span, in.span.LeaderEpoch
 	bad := location.Object{Key: old.Key, Bytes: old.Object.ObjectBytes}
 	if in.cancelAt.IsZero() {

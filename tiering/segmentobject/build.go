@@ -70,7 +70,9 @@ func Build(ctx context.Context, src Source) (*Object, error) {
 		}
 		// A damaged length field must not pull the rest of the segment into memory.
 		if keys.gaveUp || len(sc.whole) > recordbatch.DecodedBytesMax {
-			keys.gaveUp, sc.onWhole, sc.whole = true, nil, nil
+			keys.gaveUp = true
+			sc.onWhole = nil
+			sc.whole = nil
 		}
 		chunks = append(chunks, objstore.CRC32C(b))
 		pos += int64(len(b))

@@ -202,7 +202,9 @@ func parseEntry(b []byte, next, end cluster.Offset) (e KeyEntry, rest []byte, er
 	if m <= 0 || size > math.MaxInt32 {
 		return e, nil, errEntryTruncated
 	}
-	e.Offset, e.Bytes, b = next+cluster.Offset(gap), int(size), b[n+m:]
+	e.Offset = next + cluster.Offset(gap)
+	e.Bytes = int(size)
+	b = b[n+m:]
 	if !e.Kind.hasKey() {
 		return e, b, nil
 	}

@@ -294,7 +294,9 @@ func (s *Sweeper) ensureDeletionMarkerManifest(ctx context.Context, layout manif
 	} else {
 		sum, _ := s.cfg.Catalog.Summary(tp)
 		m := s.manifestHeader(topic.Name, tp, sum)
-		m.Deleted, m.PartitionCount, m.Version = true, topic.Partitions, manifest.Version{Sequence: 1}
+		m.Deleted = true
+		m.PartitionCount = topic.Partitions
+		m.Version = manifest.Version{Sequence: 1}
 		if p.latest != nil {
 			m.Configs = p.latest.Configs
 			m.Version = manifest.Version{LeaderEpoch: p.latest.LeaderEpoch, Sequence: p.latest.Sequence + 1}

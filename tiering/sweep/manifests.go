@@ -263,7 +263,9 @@ func (s *Sweeper) manifestHeader(topic string, tp cluster.TopicPartition, sum ca
 		LogStart: sum.LogStart, RemoteEnd: sum.RemoteEnd, LiveStart: sum.RemoteEnd, Generation: sum.Generation, Floor: sum.Floor,
 	}
 	if t, ok := s.cfg.Topic(tp.Topic); ok {
-		m.PartitionCount, m.Configs, m.Internal = int32(len(t.Partitions)), t.Configs, t.Internal
+		m.PartitionCount = int32(len(t.Partitions))
+		m.Configs = t.Configs
+		m.Internal = t.Internal
 	}
 	return m
 }

@@ -180,7 +180,10 @@ func (c *scrubComparison) switchPartition(ctx context.Context, tp cluster.TopicP
 		return nil
 	}
 	c.reportMissing(ctx)
-	c.tp, c.valid, c.known, c.swaps = tp, hasPartition, false, false
+	c.tp = tp
+	c.valid = hasPartition
+	c.known = false
+	c.swaps = false
 	c.keys, c.live = make(map[string]bool), make(map[string]int64)
 	if !hasPartition {
 		return nil

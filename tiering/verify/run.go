@@ -165,7 +165,9 @@ func (r *verification) readAll(ctx context.Context, partitions []cluster.TopicPa
 			}
 			if err == nil {
 				r.update(func(p *Progress) {
-					p.Objects, p.Bytes, p.Bad = p.Objects+1, p.Bytes+store.uncounted, append(p.Bad, bad...)
+					p.Objects = p.Objects + 1
+					p.Bytes = p.Bytes + store.uncounted
+					p.Bad = append(p.Bad, bad...)
 				})
 			}
 			return err

@@ -88,7 +88,9 @@ func (p *routeChooser) recordResponses(now time.Time, n int) {
 func (p *routeChooser) recordRequest(now time.Time, s RequestSize) route {
 	m := &p.period
 	if m.began.IsZero() {
-		m.began, p.changed, p.nextTrial = now, now, now.Add(trialEvery)
+		m.began = now
+		p.changed = now
+		p.nextTrial = now.Add(trialEvery)
 		p.leastAge = now.Sub(s.Timestamp)
 	}
 	p.recordResponses(now, 0)
@@ -152,7 +154,9 @@ func (p *routeChooser) nextRoute(now time.Time, recordAge time.Duration) route {
 	case m.mostlyAtInFlightLimit(): // blocked even without the store: the leader is slow, so the sample is inconclusive
 		return p.route
 	case p.route == routeDirectTrial:
-		p.quietRate, p.nextTrial, p.triedBacklog = p.stored.rate(), now.Add(trialEvery), p.backlog
+		p.quietRate = p.stored.rate()
+		p.nextTrial = now.Add(trialEvery)
+		p.triedBacklog = p.backlog
 	}
 	return routeStore
 }

@@ -87,7 +87,9 @@ func (l *Stream) Submit(w Write, size RequestSize) (*PendingWrite, error) {
 	}
 	way := routeStore
 	if f.cfg.Settings.Adaptive && w.Acks != 0 {
-		way, p.requests, l.newest = l.pace.recordRequest(time.Now(), size), 1, p
+		way = l.pace.recordRequest(time.Now(), size)
+		p.requests = 1
+		l.newest = p
 	}
 	if way == routeStore {
 		f.addToGroupLocked(p, writable)
@@ -183,7 +185,9 @@ func (it *pendingBatch) finishLocked(r Result) {
 
 func (it *pendingBatch) setResultLocked(r Result) {
 	p, f := it.of, it.of.stream.f
-	it.result, it.finished, it.Records = r, true, nil
+	it.result = r
+	it.finished = true
+	it.Records = nil
 	delete(f.sent, it.produceNumber)
 	p.stream.lost = p.stream.lost || p.write.Acks == 0 && r.failed()
 	if p.left--; p.left == 0 {

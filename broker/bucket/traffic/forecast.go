@@ -47,9 +47,13 @@ func (f *Forecast) RecordAndPredictBypass(now time.Time, tp cluster.TopicPartiti
 		}
 		capped := f.Java || f.largest > defaultBatchBytes*7/8 && f.largest <= defaultBatchBytes
 		f.heldBack = capped && !f.large && float64(f.bytes)/lasted.Seconds() > float64(inFlight)/storeLatency.Seconds()
-		f.began, f.bytes, f.partitions = now, 0, 0
+		f.began = now
+		f.bytes = 0
+		f.partitions = 0
 	}
-	f.bytes, f.largest, f.large = f.bytes+bytes, max(f.largest, bytes), f.large || IsLargeBatch(bytes, records)
+	f.bytes = f.bytes + bytes
+	f.largest = max(f.largest, bytes)
+	f.large = f.large || IsLargeBatch(bytes, records)
 	f.partitions |= 1 << ((uint(tp.Topic[0]) + uint(tp.Partition)) % 61) // a prime modulus avoids collisions among evenly spaced partitions
 	return f.heldBack
 }

@@ -100,7 +100,9 @@ func (m *Meter) Flows() map[Flow]float64 {
 	m.reading.Lock()
 	defer m.reading.Unlock()
 	m.topics.Range(func(key, value any) bool {
-		topic, c, sums := key.(cluster.TopicID), value.(*counters), flows
+		topic := key.(cluster.TopicID)
+		c := value.(*counters)
+		sums := flows
 		if _, ok := m.image().TopicByID(topic); !ok {
 			m.topics.Delete(key)
 			topic, sums = cluster.TopicID{}, m.deleted

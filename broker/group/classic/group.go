@@ -131,7 +131,9 @@ func (g *Group) Describe() group.Description {
 
 // transition changes the group's state. It truncates the time to milliseconds, as the log does.
 func (g *Group) transition(now time.Time, to group.State) {
-	g.previous, g.state, g.stateTime = g.state, to, time.UnixMilli(now.UnixMilli())
+	g.previous = g.state
+	g.state = to
+	g.stateTime = time.UnixMilli(now.UnixMilli())
 }
 
 // eventEffects holds the current time and collects the records and replies produced while the group handles one request or timer.

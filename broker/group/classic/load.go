@@ -47,7 +47,9 @@ func Load(cfg Config, id string, now time.Time, records []group.Record) (*Group,
 
 func (g *Group) restore(now time.Time, metadata group.Metadata) {
 	g.recorded, g.stateTime = true, metadata.StateTime
-	g.generation, g.protocolType, g.protocol = metadata.Generation, metadata.ProtocolType, metadata.Protocol
+	g.generation = metadata.Generation
+	g.protocolType = metadata.ProtocolType
+	g.protocol = metadata.Protocol
 	for _, o := range metadata.Members {
 		if g.byID[o.MemberID] != nil || g.static[o.InstanceID] != nil {
 			continue

@@ -13,7 +13,9 @@ func (g *Group) replaceStaticMember(ev *eventEffects, m *member, req group.JoinR
 	g.answerSync(ev, m, group.Reply{Err: group.ErrFencedInstance})
 	g.sessions.cancel(m.session)
 	delete(g.byID, oldID)
-	m.id, m.isNew, m.session = req.NewMemberID, false, nil
+	m.id = req.NewMemberID
+	m.isNew = false
+	m.session = nil
 	g.byID[m.id] = m
 	if leader == oldID {
 		g.leader = m.id

@@ -49,7 +49,10 @@ func (e *groupUpdate) join(id string, req group.JoinRequest) (group.JoinResponse
 		return group.JoinResponse{}, fmt.Errorf("%w: %q, and it is to have nothing", group.ErrUnknownMember, id)
 	}
 	about := m.memberValue
-	about.clientID, about.clientHost, about.regex, about.topics = req.Client.ID, req.Client.Host, new(string), said.topics
+	about.clientID = req.Client.ID
+	about.clientHost = req.Client.Host
+	about.regex = new(string)
+	about.topics = said.topics
 	about.classic = &classicMember{sessionTimeout: req.SessionTimeout, protocols: req.Protocols}
 	if req.InstanceID != "" {
 		about.instance = &req.InstanceID

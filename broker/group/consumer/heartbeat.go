@@ -100,7 +100,9 @@ func (e *groupUpdate) heartbeat(req group.ConsumerHeartbeatRequest) (group.Consu
 // updatedMetadata returns m's metadata updated by req.
 func updatedMetadata(m *member, req group.ConsumerHeartbeatRequest) memberValue {
 	v := m.memberValue
-	v.clientID, v.clientHost, v.classic = req.Client.ID, req.Client.Host, nil
+	v.clientID = req.Client.ID
+	v.clientHost = req.Client.Host
+	v.classic = nil
 	if req.InstanceID != "" {
 		v.instance = &req.InstanceID
 	}
@@ -146,7 +148,10 @@ func (v memberValue) clone() memberValue {
 		c := strings.Clone(*s)
 		return &c
 	}
-	v.instance, v.rack, v.regex, v.assignor = own(v.instance), own(v.rack), own(v.regex), own(v.assignor)
+	v.instance = own(v.instance)
+	v.rack = own(v.rack)
+	v.regex = own(v.regex)
+	v.assignor = own(v.assignor)
 	v.clientID, v.clientHost = strings.Clone(v.clientID), strings.Clone(v.clientHost)
 	v.topics = slices.Clone(v.topics)
 	for i, topic := range v.topics {
@@ -179,7 +184,9 @@ func (e *groupUpdate) replaceStaticMember(old *member, id string) *member {
 // updateMember records a member's settings and subscription, and bumps the group epoch if the change affects the target
 // assignment. A new regex bumps the epoch only once it is resolved.
 func (e *groupUpdate) updateMember(m *member, metadata memberValue) (_ *member, subscriptionChanged bool) {
-	old, changed, first := m.memberValue, false, e.Empty()
+	old := m.memberValue
+	changed := false
+	first := e.Empty()
 	if e.Members[m.ID] == nil || !metadata.equal(old) {
 		assignor := e.preferredAssignor(e.Config)
 		e.putRecord(recordMemberMetadata, m.ID, metadata.clone())

@@ -41,7 +41,9 @@ func (m *Member) IsStableAt(epoch int32) bool { return m.State == Stable && m.Ep
 // assignment epochs are reset, so they are valid for any epoch of the returning member.
 func (m *Member) AssignmentAfterStaticLeave() CurrentAssignment {
 	next := m.CurrentAssignment
-	next.Epoch, next.Revoking, next.Assigned = group.LeaveStaticEpoch, PartitionEpochs{}, PartitionEpochs{}
+	next.Epoch = group.LeaveStaticEpoch
+	next.Revoking = PartitionEpochs{}
+	next.Assigned = PartitionEpochs{}
 	for topic, partitions := range m.Assigned {
 		for p := range partitions {
 			next.Assigned.Add(topic, p, 0)

@@ -160,7 +160,9 @@ func (e *groupUpdate) setOrCheckTopology(t *Topology) error {
 
 // updatedMetadata returns v updated by req.
 func updatedMetadata(v memberValue, req Request) memberValue {
-	v.client, v.instance, v.rack = req.Client, cmp.Or(req.InstanceID, v.instance), cmp.Or(req.RackID, v.rack)
+	v.client = req.Client
+	v.instance = cmp.Or(req.InstanceID, v.instance)
+	v.rack = cmp.Or(req.RackID, v.rack)
 	v.process = *cmp.Or(req.ProcessID, &v.process)
 	if req.Topology != nil {
 		v.topologyEpoch, v.endpoint = req.Topology.Epoch, nil
@@ -178,7 +180,9 @@ func updatedMetadata(v memberValue, req Request) memberValue {
 // updateMember stores a member's metadata, and bumps the group epoch if the change affects the target assignment. old may be a
 // static member that the sender replaces.
 func (e *groupUpdate) updateMember(old *member, req Request, encodedMetadata []byte) *member {
-	m, was, isNew := old, old.memberValue, e.Members[old.ID] == nil
+	m := old
+	was := old.memberValue
+	isNew := e.Members[old.ID] == nil
 	if replaces := old.ID != req.MemberID || old.Epoch == group.LeaveStaticEpoch; replaces || isNew || !bytes.Equal(encodedMetadata, was.Encode()) {
 		own, _ := e.names.decodeRecordValue(recordTypes.Member, encodedMetadata) // decode to get a copy that does not alias the request
 		if replaces {

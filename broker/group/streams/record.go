@@ -145,7 +145,9 @@ func readTopology(r *roster.Reader) Topology {
 		return Copartition{sources, readValues(r, r.Int16)}
 	}
 	t := Topology{r.Int32(), readStructs(r, func(r *roster.Reader) Subtopology {
-		id, sources, _ := r.CompactString(), readValues(r, r.CompactString), r.Names()
+		id := r.CompactString()
+		sources := readValues(r, r.CompactString)
+		_ = r.Names()
 		return Subtopology{
 			ID: id, Sources: sources, Changelogs: readStructs(r, topic), Sinks: readValues(r, r.CompactString),
 			Repartitions: readStructs(r, topic), Copartitions: readStructs(r, copartition),

@@ -127,7 +127,11 @@ func (c *copier) openLog() error {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.log, c.last, c.progress, c.began, c.emptyAt = log, nil, mirror.Progress{}, time.Now(), time.Time{}
+	c.log = log
+	c.last = nil
+	c.progress = mirror.Progress{}
+	c.began = time.Now()
+	c.emptyAt = time.Time{}
 	if c.keepsTombstonesBriefly() { // an earlier leader may have passed a gap without comparing
 		c.fullComparisonAt = log.LogEndOffset()
 	}

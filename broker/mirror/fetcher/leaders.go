@@ -47,7 +47,9 @@ func (t *leaderTable) load(ctx context.Context, topics []string) error {
 		return err
 	}
 	resp := raw.(*kmsg.MetadataResponse)
-	t.topicErrors, t.leaders, t.leading = map[string]error{}, map[partitionKey]sourceLeader{}, map[int32]bool{}
+	t.topicErrors = map[string]error{}
+	t.leaders = map[partitionKey]sourceLeader{}
+	t.leading = map[int32]bool{}
 	for _, topic := range resp.Topics {
 		if topic.Topic == nil {
 			continue

@@ -30,7 +30,9 @@ func (fetchByName) MaxVersion() int16 { return firstFetchWithTopicIDs - 1 }
 func newFetchRequest(wait time.Duration, minBytes, maxBytes int32) *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
 	req.ReplicaID, req.SessionEpoch = -1, -1
-	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(wait.Milliseconds()), minBytes, maxBytes
+	req.MaxWaitMillis = int32(wait.Milliseconds())
+	req.MinBytes = minBytes
+	req.MaxBytes = maxBytes
 	return req
 }
 
@@ -39,7 +41,10 @@ func addToFetch(req *kmsg.FetchRequest, c *copier, offset cluster.Offset, maxByt
 		req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: c.topic, TopicID: c.leader.topicID})
 	}
 	p := kmsg.NewFetchRequestTopicPartition()
-	p.Partition, p.CurrentLeaderEpoch, p.FetchOffset, p.PartitionMaxBytes = c.id.Partition, c.leader.epoch, int64(offset), maxBytes
+	p.Partition = c.id.Partition
+	p.CurrentLeaderEpoch = c.leader.epoch
+	p.FetchOffset = int64(offset)
+	p.PartitionMaxBytes = maxBytes
 	topic := &req.Topics[len(req.Topics)-1]
 	topic.Partitions = append(topic.Partitions, p)
 }
@@ -117,7 +122,9 @@ func (l *fetchLoop) fetchBatches(c *copier, offset cluster.Offset, maxBytes int3
 // listOffset asks for the log start offset or the high watermark, which Kafka leaves out of a failed fetch.
 func (l *fetchLoop) listOffset(c *copier, timestamp int64) (cluster.Offset, error) {
 	p := kmsg.NewListOffsetsRequestTopicPartition()
-	p.Partition, p.CurrentLeaderEpoch, p.Timestamp = c.id.Partition, c.leader.epoch, timestamp
+	p.Partition = c.id.Partition
+	p.CurrentLeaderEpoch = c.leader.epoch
+	p.Timestamp = timestamp
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.ReplicaID = -1
 	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: c.topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{p}}}

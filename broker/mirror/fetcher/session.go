@@ -43,7 +43,9 @@ func (s *session) put(c *copier) {
 		s.epoch = 0 // a session cannot change a topic's id, so replace it
 	}
 	delete(s.forgotten, key)
-	s.fetched[key], s.changed[key], s.names[c.leader.topicID] = c, c, c.topic
+	s.fetched[key] = c
+	s.changed[key] = c
+	s.names[c.leader.topicID] = c.topic
 }
 
 func (s *session) remove(c *copier) {

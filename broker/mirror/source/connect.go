@@ -59,7 +59,10 @@ func (p *Pool) newConnector(s Settings) (connector, error) {
 	if err != nil {
 		return c, fmt.Errorf("--source-config: %w", err)
 	}
-	c.auth.Dial, c.auth.ClientID, c.auth.Name, c.auth.Flag = p.cfg.Dial, clientID, "the mirror", "--source-config"
+	c.auth.Dial = p.cfg.Dial
+	c.auth.ClientID = clientID
+	c.auth.Name = "the mirror"
+	c.auth.Flag = "--source-config"
 	return c, nil
 }
 

@@ -105,7 +105,9 @@ func (c *guardedConn) readSize() ([]byte, error) {
 	if size > MaxResponseBytes || size > maxHandshakeBytes && responseShapes[key] == nil {
 		return nil, fmt.Errorf("%w: %d bytes for %s", ErrResponseTooLarge, size, key.Name())
 	}
-	c.next, c.nextSize, c.awaited = c.awaited[0], int(size), c.awaited[1:]
+	c.next = c.awaited[0]
+	c.nextSize = int(size)
+	c.awaited = c.awaited[1:]
 	return prefix, nil
 }
 

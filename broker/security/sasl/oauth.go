@@ -69,7 +69,9 @@ func checkBearer(ctx context.Context, cfg config.OAuth, keys *keySet, message []
 	if m == nil {
 		return identity{}, publicError("the message holds no JWT")
 	}
-	actsAs, compact, signature := unescape(string(m[1])), m[2], m[4]
+	actsAs := unescape(string(m[1]))
+	compact := m[2]
+	signature := m[4]
 	var header struct {
 		KeyID string `json:"kid"`
 	}

@@ -61,7 +61,9 @@ func (s *Service) findLogin(ctx context.Context, listeners []string, user, passw
 				}}, name, nil
 			}
 			if mechanism == "" || errors.Is(err, errWrongPassword) {
-				login.Principal, mechanism, cause = id.principal(), name, err
+				login.Principal = id.principal()
+				mechanism = name
+				cause = err
 			}
 		}
 	}

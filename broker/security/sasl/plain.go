@@ -24,7 +24,9 @@ func plainServer(m *mechanism) (func(bool) exchangeStep, error) {
 		if len(fields) != 3 || fields[1] == "" || fields[2] == "" {
 			return nil, identity{}, errMalformed
 		}
-		actsAs, user, got := fields[0], fields[1], sha256.Sum256([]byte(fields[2]))
+		actsAs := fields[0]
+		user := fields[1]
+		got := sha256.Sum256([]byte(fields[2]))
 		want, known := digests[user]
 		same := subtle.ConstantTimeCompare(got[:], want[:]) == 1
 		switch {

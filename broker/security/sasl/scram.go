@@ -76,7 +76,12 @@ func (x *scramExchange) handleClientFirst(message string) (string, error) {
 	if m == nil {
 		return "", errMalformed
 	}
-	header, actsAs, bare, user, nonce, extensions := m[1], m[2], m[3], m[4], m[5], m[6]
+	header := m[1]
+	actsAs := m[2]
+	bare := m[3]
+	user := m[4]
+	nonce := m[5]
+	extensions := m[6]
 	switch {
 	case slices.Contains(strings.Split(strings.ToLower(extensions), ","), "tokenauth=true"):
 		return "", publicError("delegation tokens are not supported")
@@ -85,7 +90,9 @@ func (x *scramExchange) handleClientFirst(message string) (string, error) {
 	}
 	x.credential, x.id = x.find(unescape(user))
 	reply := fmt.Sprintf("r=%s%s,s=%s,i=%d", nonce, x.serverNonce, encode(x.credential.Salt), x.credential.Iterations)
-	x.header, x.clientNonce, x.transcript = header, nonce, bare+","+reply+","
+	x.header = header
+	x.clientNonce = nonce
+	x.transcript = bare + "," + reply + ","
 	return reply, nil
 }
 
@@ -94,7 +101,10 @@ func (x *scramExchange) handleClientFinal(message string) (string, error) {
 	if m == nil {
 		return "", errMalformed
 	}
-	signed, binding, nonce, whole := m[1], m[2], m[3], x.clientNonce+x.serverNonce
+	signed := m[1]
+	binding := m[2]
+	nonce := m[3]
+	whole := x.clientNonce + x.serverNonce
 	hash := x.credential.Mechanism.Hash()
 	proof, err := base64.StdEncoding.DecodeString(m[4])
 	if err != nil || len(proof) != hash().Size() || binding != encode([]byte(x.header)) || nonce != whole && nonce != x.clientNonce+whole {

@@ -121,7 +121,9 @@ func (s *Session) HandleToken(ctx context.Context, token []byte) (reply []byte, 
 	}
 	s.service.cfg.Audit.Login(s.caller, s.mechanism.name, nil)
 	now := time.Now()
-	s.state, s.principal, s.expires = LoggedIn, id.principal(), id.expires
+	s.state = LoggedIn
+	s.principal = id.principal()
+	s.expires = id.expires
 	if most := s.mechanism.SessionMax; most > 0 && (!s.Expires() || s.expires.Sub(now) > most) {
 		s.expires = now.Add(most)
 	}

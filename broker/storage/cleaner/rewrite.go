@@ -236,7 +236,9 @@ func (r *rewriter) flush() error {
 	}
 	bytes := len(r.out)
 	r.result.BytesWritten += int64(bytes)
-	r.out, r.pending, r.aborts = r.out[:0], r.pending[:0], r.aborts[:0]
+	r.out = r.out[:0]
+	r.pending = r.pending[:0]
+	r.aborts = r.aborts[:0]
 	if r.unsynced += bytes; r.unsynced >= syncIntervalBytes {
 		r.unsynced = 0
 		if err := r.rw.SyncOutput(); err != nil {

@@ -80,7 +80,11 @@ func decodeObject(b []byte) (o Object, err error) {
 	}
 	var n [5]int64
 	_, err = readVarints(b[copy(o.ID[:], b):], n[:])
-	o.First, o.SupersededFrom, o.TombstoneBytes, o.Unreadable, o.NeededMarkers = cluster.Offset(n[0]), cluster.Offset(n[1]), n[2], n[3], n[4]
+	o.First = cluster.Offset(n[0])
+	o.SupersededFrom = cluster.Offset(n[1])
+	o.TombstoneBytes = n[2]
+	o.Unreadable = n[3]
+	o.NeededMarkers = n[4]
 	return o, err
 }
 

@@ -59,7 +59,10 @@ func (s *sipState) block(m uint64) {
 }
 
 func (s *sipState) rounds(n int) {
-	v0, v1, v2, v3 := s.v0, s.v1, s.v2, s.v3
+	v0 := s.v0
+	v1 := s.v1
+	v2 := s.v2
+	v3 := s.v3
 	for range n {
 		v0 += v1
 		v1 = bits.RotateLeft64(v1, 13) ^ v0
@@ -72,5 +75,8 @@ func (s *sipState) rounds(n int) {
 		v1 = bits.RotateLeft64(v1, 17) ^ v2
 		v2 = bits.RotateLeft64(v2, 32)
 	}
-	s.v0, s.v1, s.v2, s.v3 = v0, v1, v2, v3
+	s.v0 = v0
+	s.v1 = v1
+	s.v2 = v2
+	s.v3 = v3
 }

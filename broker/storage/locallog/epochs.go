@@ -74,7 +74,9 @@ func (l *Log) Epochs() *leaderepoch.List {
 // its epoch again when it starts.
 func (l *Log) syncEpochs(end cluster.Offset) error {
 	l.mu.Lock()
-	dirty, list, file := l.mu.epochsDirty, l.mu.epochs.Clone(), l.mu.epochsFile
+	dirty := l.mu.epochsDirty
+	list := l.mu.epochs.Clone()
+	file := l.mu.epochsFile
 	l.mu.epochsDirty = false
 	l.mu.Unlock()
 	if !dirty {

@@ -77,7 +77,9 @@ func firstBatchOfNextEpoch(segs []*segment.Segment, after segment.Header) (first
 		case !ok:
 			hi = mid
 		case h.LeaderEpoch > after.LeaderEpoch:
-			first, found, hi = h, true, min(mid, h.Base)
+			first = h
+			found = true
+			hi = min(mid, h.Base)
 		default:
 			lo = h.Next
 		}

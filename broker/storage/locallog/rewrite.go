@@ -460,7 +460,9 @@ func (l *Log) finishRewrite(manifestName string, names []string) error {
 	if len(run) < 3 {
 		return &segment.CorruptError{File: path.Join(dir, manifestName), Cause: errors.New("too short")}
 	}
-	first, next, outs := run[0], run[1], run[2:]
+	first := run[0]
+	next := run[1]
+	outs := run[2:]
 	l.logger().Info("a stop cut off a rewrite of segments, which is finished", "from", first, "to", next-1)
 	for _, name := range names {
 		base, suffix, ok := segment.ParseName(name)

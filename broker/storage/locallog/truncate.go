@@ -207,7 +207,9 @@ func (l *Log) reset(start cluster.Offset, epochs *leaderepoch.List, producers *p
 		return err
 	}
 	l.mu.Lock()
-	l.mu.epochs, l.mu.epochsDirty, l.mu.epochsFile = *epochs.Clone(), false, text
+	l.mu.epochs = *epochs.Clone()
+	l.mu.epochsDirty = false
+	l.mu.epochsFile = text
 	l.lastEpoch = latestEpochOf(&l.mu.epochs)
 	l.mu.unsynced = nil
 	l.end.Store(int64(start))

@@ -101,7 +101,9 @@ type Checkpoint struct {
 
 // load reads the checkpoint file. A missing or malformed file is treated as empty.
 func (f *Checkpoint) load(fs disk.FS, name string) (malformed error, err error) {
-	f.fs, f.name, f.offsets = fs, name, map[Key]cluster.Offset{}
+	f.fs = fs
+	f.name = name
+	f.offsets = map[Key]cluster.Offset{}
 	data, err := disk.ReadFile(fs, name)
 	if errors.Is(err, os.ErrNotExist) {
 		f.absent = true

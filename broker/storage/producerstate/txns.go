@@ -38,7 +38,9 @@ type UnstableTxns struct {
 
 // CopyUnstableTxns overwrites u with the present transactions.
 func (m *Manager) CopyUnstableTxns(u *UnstableTxns) {
-	u.Open, u.Oldest, u.ended = len(m.open), OpenTxn{}, append(u.ended[:0], m.ended...)
+	u.Open = len(m.open)
+	u.Oldest = OpenTxn{}
+	u.ended = append(u.ended[:0], m.ended...)
 	if u.Open > 0 {
 		u.Oldest = m.describeTxn(m.open[0])
 	}

@@ -35,7 +35,9 @@ type refusedBatch struct {
 // Check keeps an unknown producer's first batches in order; call it after Manager.Check. A non-zero sequence is accepted
 // only as the retry of the lowest one rejected so far. Clients retry in order, so no earlier batch can then be in flight.
 func (n *UnknownProducers) Check(m *Manager, b recordbatch.Batch, now time.Time) error {
-	id, epoch, sequence := b.ProducerID(), b.ProducerEpoch(), b.BaseSequence()
+	id := b.ProducerID()
+	epoch := b.ProducerEpoch()
+	sequence := b.BaseSequence()
 	lowest, refused := n.lowest[id]
 	if m.producers[id] != nil || sequence <= 0 || refused && epoch == lowest.epoch && sequence == lowest.sequence {
 		delete(n.lowest, id)

@@ -61,7 +61,9 @@ func NewMarkerBatch(o Options, timestamp int64, m Marker) Batch {
 		p.BaseSequence = NoSequence
 		o.Producer = &p
 	}
-	o.Codec, o.Transactional, o.Control = None, true, true
+	o.Codec = None
+	o.Transactional = true
+	o.Control = true
 	key := binary.BigEndian.AppendUint16(make([]byte, 2, 4), uint16(m.Type))
 	value := binary.BigEndian.AppendUint32(make([]byte, 2, 6), uint32(m.CoordinatorEpoch))
 	b := NewBuilder(o)

@@ -121,7 +121,9 @@ func appendCompressedMessage(dst, inner []byte, magic int8, codec Codec, flags b
 	last, timestamp := cluster.Offset(0), NoTimestamp
 	for rest := inner; len(rest) > 0; {
 		m := messageAt(rest)
-		last, timestamp, rest = m.offset(), max(timestamp, m.timestamp()), rest[len(m):]
+		last = m.offset()
+		timestamp = max(timestamp, m.timestamp())
+		rest = rest[len(m):]
 	}
 	at := len(dst)
 	dst = appendMessage(dst, magic, flags|byte(codec), base+last, timestamp, nil, nil)

@@ -40,7 +40,9 @@ func (e *validator) checkRecordsFast(p []byte, pos int, index, count int32) (int
 		if (p[at] != 0 || at+1 != end) && !endsWithHeaders(p[:end], at) {
 			break
 		}
-		e.MaxTimestamp, e.largestBytes, pos = max(e.MaxTimestamp, ts), max(e.largestBytes, size), end
+		e.MaxTimestamp = max(e.MaxTimestamp, ts)
+		e.largestBytes = max(e.largestBytes, size)
+		pos = end
 	}
 	return pos, index
 }

@@ -105,7 +105,9 @@ func (c *cursor) next() bool {
 	}
 	c.valuePos, c.valueBytes = at, n
 	pos = at + max(n, 0)
-	c.pos, c.end, c.bytes = end, end, size
+	c.pos = end
+	c.end = end
+	c.bytes = size
 	if pos == end-1 && p[pos] == 0 {
 		c.headerCount = 0
 		return true

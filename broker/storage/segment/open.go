@@ -134,7 +134,9 @@ func OpenSealed(w Location, base, next cluster.Offset, intervalBytes int) (*Segm
 		return nil, err
 	}
 	st := s.mu.state
-	st.sealed, st.bytes, st.next = true, info.Bytes, next
+	st.sealed = true
+	st.bytes = info.Bytes
+	st.next = next
 	st.created, st.modified = info.Modified, info.Modified
 	last, err := s.checkIndexes(&st, intervalBytes)
 	if err != nil {
@@ -436,7 +438,9 @@ func (s *Segment) rewriteIndexes(st *state, sync bool) error {
 	if err := s.overwriteFile(s.timeName, st.timeIndex, sync); err != nil {
 		return err
 	}
-	s.indexWritten, s.timeWritten, s.txnWritten = len(st.index), len(st.timeIndex), len(st.txns)*TxnEntryBytes
+	s.indexWritten = len(st.index)
+	s.timeWritten = len(st.timeIndex)
+	s.txnWritten = len(st.txns) * TxnEntryBytes
 	if len(st.txns) == 0 {
 		return removeIfExists(s.location.FS, s.txnName)
 	}

@@ -67,7 +67,9 @@ func (s *Segment) SealRewritten(next cluster.Offset, created, modified time.Time
 	st := s.state()
 	s.Close()
 	fresh := newSegment(s.location, s.base)
-	st.handle, st.sealed, st.txnSum = nil, true, txnIndexChecksum(st.txns)
+	st.handle = nil
+	st.sealed = true
+	st.txnSum = txnIndexChecksum(st.txns)
 	st.dataEnd, st.next = st.next, next
 	st.created, st.modified = created, modified
 	st.index, st.timeIndex, st.txns = nil, nil, nil

@@ -127,7 +127,9 @@ func newSegmentWithSuffix(w Location, base cluster.Offset, suffix string) *Segme
 		txnName:   path.Join(w.Dir, Name(base, TxnIndexSuffix)+suffix),
 	}
 	s.mu.next = base
-	s.mu.maxTimestamp, s.mu.offsetOfMaxTimestamp, s.mu.firstTimestamp = noTimestamp, base, noTimestamp
+	s.mu.maxTimestamp = noTimestamp
+	s.mu.offsetOfMaxTimestamp = base
+	s.mu.firstTimestamp = noTimestamp
 	return s
 }
 
@@ -404,7 +406,9 @@ func (s *Segment) indexBatch(st *state, h Header, intervalBytes int) {
 		s.sinceEntryBytes = 0
 	}
 	s.sinceEntryBytes += h.Bytes
-	st.bytes, st.next, st.last = h.End(), h.Next, lastBatch{h.Position, h.Base, h.crc}
+	st.bytes = h.End()
+	st.next = h.Next
+	st.last = lastBatch{h.Position, h.Base, h.crc}
 }
 
 // addTimeEntry adds the greatest timestamp so far to the time index, unless it is there (S2).
@@ -502,7 +506,9 @@ func (s *Segment) Seal(next cluster.Offset) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.mu.sealed, s.mu.next, s.mu.txnSum = true, next, txnIndexChecksum(s.mu.txns)
+	s.mu.sealed = true
+	s.mu.next = next
+	s.mu.txnSum = txnIndexChecksum(s.mu.txns)
 	s.mu.index, s.mu.timeIndex, s.mu.txns = nil, nil, nil
 	return nil
 }

@@ -91,7 +91,9 @@ func (w *headerWalk) next() bool {
 	if err := checkOffsetOrder(h.Base, h.Next, w.from, w.past); err != nil {
 		return w.failCorrupt(err)
 	}
-	w.h, w.pos, w.from = h, h.End(), h.Next
+	w.h = h
+	w.pos = h.End()
+	w.from = h.Next
 	return true
 }
 

@@ -79,7 +79,9 @@ func (s *selectionFlags) authorizerQuestion(operation, host string) (q authorize
 	if q.Host, err = netip.ParseAddr(host); err != nil && host != "" {
 		return q, usage.Errorf("--host %q: want an IP address", host)
 	}
-	q.Operation, q.Resource, q.Name = op, resources[0].Resource, resources[0].Name
+	q.Operation = op
+	q.Resource = resources[0].Resource
+	q.Name = resources[0].Name
 	return q, nil
 }
 

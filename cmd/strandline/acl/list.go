@@ -47,7 +47,10 @@ func (s *selectionFlags) listFilters() (filters []access.Filter) {
 	var ofResources []access.Filter
 	for _, r := range s.resources() {
 		f := ops.MatchAll
-		f.Resource, f.Pattern, f.Name, f.AnyName = r.Resource, access.Match, r.Name, false
+		f.Resource = r.Resource
+		f.Pattern = access.Match
+		f.Name = r.Name
+		f.AnyName = false
 		ofResources = append(ofResources, f)
 	}
 	if ofResources == nil {

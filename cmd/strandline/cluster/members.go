@@ -87,7 +87,10 @@ func addVoter(ctx context.Context, c *client.Flags, voter string) error {
 		return &client.KafkaError{Kafka: kerr.BrokerNotAvailable, Sentence: fmt.Sprintf("node %d does not answer (%s); start it first", m.ID, m.Note)}
 	}
 	req := kmsg.NewPtrAddRaftVoterRequest()
-	req.ClusterID, req.TimeoutMillis, req.VoterID, req.VoterDirectoryID = &m.status.ClusterID, c.TimeoutMillis(), int32(m.ID), m.directory
+	req.ClusterID = &m.status.ClusterID
+	req.TimeoutMillis = c.TimeoutMillis()
+	req.VoterID = int32(m.ID)
+	req.VoterDirectoryID = m.directory
 	req.Listeners = []kmsg.AddRaftVoterRequestListener{{Name: "CONTROLLER", Host: host, Port: uint16(port)}}
 	return c.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {
 		resp, err := req.RequestWith(ctx, conn)
@@ -107,7 +110,9 @@ func removeVoter(ctx context.Context, c *client.Flags, nodeID string) error {
 		return err
 	}
 	req := kmsg.NewPtrRemoveRaftVoterRequest()
-	req.ClusterID, req.VoterID, req.VoterDirectoryID = &m.status.ClusterID, int32(m.ID), m.directory
+	req.ClusterID = &m.status.ClusterID
+	req.VoterID = int32(m.ID)
+	req.VoterDirectoryID = m.directory
 	return c.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {
 		resp, err := req.RequestWith(ctx, conn)
 		if err == nil {

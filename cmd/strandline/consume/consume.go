@@ -200,7 +200,9 @@ func (f *consumeFlags) run(ctx context.Context, topic string) error {
 
 // readSpans passes the records of the spans to handle until ctx ends. If stopAtEnd is set, it also stops at the spans' ends.
 func (f *consumeFlags) readSpans(ctx context.Context, topic string, spans map[int32]offsetSpan, stopAtEnd bool, handle func([]*kgo.Record) error) error {
-	from, next, open := map[int32]kgo.Offset{}, map[int32]int64{}, map[int32]int64{}
+	from := map[int32]kgo.Offset{}
+	next := map[int32]int64{}
+	open := map[int32]int64{}
 	for p, s := range spans {
 		if s.from < s.end {
 			next[p], open[p] = s.from, s.end

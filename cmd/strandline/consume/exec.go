@@ -28,7 +28,10 @@ const (
 // because continuing would use up the delivery attempts of every record.
 func (w *shareWorker) execute(r ops.DisplayRecord) recordOutcome {
 	cmd := exec.Command("/bin/sh", "-c", w.exec) //nolint:noctx // a signal lets the command finish
-	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.Env = bytes.NewReader(w.execInput(r)), os.Stdout, os.Stderr, recordEnv(r.Record)
+	cmd.Stdin = bytes.NewReader(w.execInput(r))
+	cmd.Stdout = os.Stdout
+	cmd.Stderr = os.Stderr
+	cmd.Env = recordEnv(r.Record)
 	cmd.WaitDelay = writeGrace // do not wait forever for a background child that keeps stdin open
 	err := cmd.Run()
 	if cmd.ProcessState == nil {

@@ -18,7 +18,9 @@ type recordPosition struct {
 // between offsets, so it reads backwards in growing ranges until each partition has yielded n records or is exhausted.
 func spansOfNewestRecords(logs map[int32]offsetSpan, n int64, read func(windows map[int32]offsetSpan, take func([]*kgo.Record) error) error) (map[int32]offsetSpan, error) {
 	var marks []recordPosition
-	found, scanned, spans := map[int32]int64{}, map[int32]int64{}, map[int32]offsetSpan{}
+	found := map[int32]int64{}
+	scanned := map[int32]int64{}
+	spans := map[int32]offsetSpan{}
 	for {
 		windows := map[int32]offsetSpan{}
 		for p, log := range logs {

@@ -37,7 +37,9 @@ func (l *unackedLines) add(line *inputLine) {
 	} else {
 		l.last.next = line
 	}
-	line.prev, l.last, l.latest = l.last, line, line.number
+	line.prev = l.last
+	l.last = line
+	l.latest = line.number
 }
 
 func (l *unackedLines) remove(line *inputLine) {

@@ -318,7 +318,9 @@ func (r *replicationChange) printResults() ([]string, error) {
 			continue
 		}
 		t := topics[p.topic]
-		t.Topic, t.Partitions, t.ReplicationFactor = p.topic, t.Partitions+1, min(cmp.Or(t.ReplicationFactor, len(p.replicas)), len(p.replicas))
+		t.Topic = p.topic
+		t.Partitions = t.Partitions + 1
+		t.ReplicationFactor = min(cmp.Or(t.ReplicationFactor, len(p.replicas)), len(p.replicas))
 		if !r.hasWantedFactor(p) || !p.isFullyInSync() {
 			t.Pending++
 		}

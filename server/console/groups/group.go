@@ -48,7 +48,9 @@ func groupListings(g *group.Group) (page.TableSpec[group.Offset], page.TableSpec
 	}
 	if g.IsShare() {
 		offsets.Columns, members.Columns = slices.Clone(offsets.Columns[:6]), slices.Clone(members.Columns)
-		offsets.Columns[2].Title, offsets.Columns[5].Title, members.Columns[3].Title = "Start", "Oldest", "Held"
+		offsets.Columns[2].Title = "Start"
+		offsets.Columns[5].Title = "Oldest"
+		members.Columns[3].Title = "Held"
 		for _, title := range []string{"Held", "Retries", "Dead letters"} {
 			offsets.Columns = append(offsets.Columns, page.Column[group.Offset]{Title: title, Number: true, Wide: true})
 		}

@@ -61,7 +61,9 @@ func newErrorBox(err error) errorBox {
 	p := errorBox{Title: "Failed", Text: client.ExplainError(err)}
 	switch HTTPStatusOf(err) {
 	case http.StatusForbidden:
-		p.Title, p.Text, p.Denied = "Denied", client.DescribeError(err), true
+		p.Title = "Denied"
+		p.Text = client.DescribeError(err)
+		p.Denied = true
 	case http.StatusNotFound:
 		p.Title = "Not found"
 	case http.StatusBadRequest:

@@ -87,7 +87,9 @@ func BuildTable[T any](r *http.Request, rows []T, l TableSpec[T]) Table[T] {
 	size := cmp.Or(l.PerPage, rowsPerPage)
 	number, _ := strconv.Atoi(query.Get(l.Prefix + "page"))
 	number = max(min(number, (len(rows)+size-1)/size), 1)
-	t.Matching, t.First, t.Last = len(rows), (number-1)*size+1, min(number*size, len(rows))
+	t.Matching = len(rows)
+	t.First = (number-1)*size + 1
+	t.Last = min(number*size, len(rows))
 	t.Rows = rows[t.First-1 : t.Last]
 	if number > 1 {
 		t.Previous = link("page", strconv.Itoa(number-1))

@@ -71,7 +71,9 @@ func export(r *http.Request, q listRequest, send func(lines []byte) error) error
 	if q.NewestFirst() {
 		q.position.Kind = client.AtEarliest
 	}
-	starts, logs, d := t.Seek(ctx, q.position), t.Logs, newDecoder(r)
+	starts := t.Seek(ctx, q.position)
+	logs := t.Logs
+	d := newDecoder(r)
 	for _, log := range logs {
 		if log.Err != nil {
 			return groupPartitionErrors([]scan.Log{log})[0]

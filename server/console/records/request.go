@@ -74,7 +74,9 @@ func parseRequest(query url.Values) (q listRequest, err error) {
 	}
 	switch {
 	case q.Follow:
-		q.From, q.before, q.after = "end", nil, nil
+		q.From = "end"
+		q.before = nil
+		q.after = nil
 		q.form.Del("offset")
 		q.form.Del("from")
 	case q.Offset != "":

@@ -24,10 +24,14 @@ func diff(before, after []string) (lines []diffLine) {
 	same := func(a, b string) bool { return strings.TrimSuffix(a, ",") == strings.TrimSuffix(b, ",") }
 	var tail []diffLine
 	for len(before) > 0 && len(after) > 0 && same(before[0], after[0]) {
-		lines, before, after = append(lines, diffLine{" ", after[0]}), before[1:], after[1:]
+		lines = append(lines, diffLine{" ", after[0]})
+		before = before[1:]
+		after = after[1:]
 	}
 	for i, j := len(before)-1, len(after)-1; i >= 0 && j >= 0 && same(before[i], after[j]); i, j = i-1, j-1 {
-		tail, before, after = append(tail, diffLine{" ", after[j]}), before[:i], after[:j]
+		tail = append(tail, diffLine{" ", after[j]})
+		before = before[:i]
+		after = after[:j]
 	}
 	// common[i*width+j] counts the lines that before[i:] and after[j:] share.
 	var common []int32
@@ -46,7 +50,9 @@ func diff(before, after []string) (lines []diffLine) {
 	for i, j := 0, 0; i < len(before) || j < len(after); {
 		switch both := i < len(before) && j < len(after); {
 		case both && common != nil && same(before[i], after[j]):
-			lines, i, j = append(lines, diffLine{" ", after[j]}), i+1, j+1
+			lines = append(lines, diffLine{" ", after[j]})
+			i = i + 1
+			j = j + 1
 		case j == len(after) || both && (common == nil || common[(i+1)*width+j] >= common[i*width+j+1]):
 			lines, i = append(lines, diffLine{"-", before[i]}), i+1
 		default:

@@ -132,7 +132,9 @@ func serveTier(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	topics, total := usageByTopic(&v.Tier)
-	v.Stale, v.Total, v.Topics = c.Stale, total, page.BuildTable(r, topics, usageListing(v.Cost != nil))
+	v.Stale = c.Stale
+	v.Total = total
+	v.Topics = page.BuildTable(r, topics, usageListing(v.Cost != nil))
 	for _, d := range v.Damage {
 		v.BadObjects += d.Objects
 	}

@@ -213,6 +213,9 @@ func newPartitionBarChart(rows []partitionRow) (s partitionBarChart) {
 			fmt.Fprintf(&offline, "M%d.5 103v7", i)
 		}
 	}
-	s.Bucket, s.Both, s.Disk, s.Offline = bucket.String(), both.String(), disk.String(), offline.String()
+	s.Bucket = bucket.String()
+	s.Both = both.String()
+	s.Disk = disk.String()
+	s.Offline = offline.String()
 	return s
 }

@@ -82,7 +82,9 @@ func serveTrim(w http.ResponseWriter, r *http.Request, h heading) {
 	default:
 		plan, err := t.Preview(r.Context(), actionClient(r), h.Name)
 		carried, unfit := json.Marshal(plan)
-		v.Plan, v.Carried, v.Err = plan, string(carried), cmp.Or(err, unfit)
+		v.Plan = plan
+		v.Carried = string(carried)
+		v.Err = cmp.Or(err, unfit)
 	}
 	render(w, r, "trim.html", "Trim "+h.Name, v.Err, v)
 }

@@ -27,7 +27,9 @@ func CrossZoneTrafficCollector(r *status.Reporter) prometheus.Collector {
 			return
 		}
 		flows, img := r.Parts.Zones.Traffic.Flows(), r.Meta.Image()
-		byCause, byTopic, series := map[string]float64{}, map[string]float64{}, map[[2]string]float64{}
+		byCause := map[string]float64{}
+		byTopic := map[string]float64{}
+		series := map[[2]string]float64{}
 		for flow, bytes := range flows {
 			cause := billing.CrossZoneCauseOf(flow)
 			byCause[cause] += bytes

@@ -265,7 +265,9 @@ func (s *scanner) page(count int) Page {
 			continue
 		}
 		passed := s.sortKeyForDirection(r.at - r.from)
-		p.Passed, p.Ahead, p.Behind = p.Passed+passed, p.Ahead+s.offsetsLeft(r), p.Behind+r.End-r.Start-passed-s.offsetsLeft(r)
+		p.Passed = p.Passed + passed
+		p.Ahead = p.Ahead + s.offsetsLeft(r)
+		p.Behind = p.Behind + r.End - r.Start - passed - s.offsetsLeft(r)
 	}
 	switch {
 	case p.Ahead == 0:
