@@ -57,10 +57,10 @@ func (s set) filter(pkg string) (flags []string, found bool) {
 	switch {
 	case s == all:
 		return nil, true
-	case s == nightly:
-		return selecting("-run", night), len(night) > 0
 	case s == home:
 		return selecting("-skip", slices.Concat(tools, night)), true
+	case s == nightly:
+		return selecting("-run", night), len(night) > 0
 	case s == rest:
 		return slices.Concat(selecting("-run", tools), selecting("-skip", night)), len(tools) > 0
 	default:
@@ -71,6 +71,8 @@ func (s set) filter(pkg string) (flags []string, found bool) {
 // homeOf returns the set of a package's tests that no table names.
 func homeOf(pkg string) set {
 	switch {
+	case slices.Contains(nightlySuites, pkg):
+		return nightly
 	case pkg == deployPackage:
 		return deploy
 	case strings.HasPrefix(pkg, "integration/") && !slices.Contains(quickSuites, pkg):

@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -35,6 +36,7 @@ func TestEachTestIsInOneSet(t *testing.T) {
 		{"integration/smoke", "TestNew", quick},
 		{"integration/protocol", "TestGroups", rest},
 		{"integration/deploy", "TestKubernetes", deploy},
+		{"integration/groupformat", "TestNew", nightly},
 	} {
 		for _, s := range []set{quick, rest, deploy, nightly, all} {
 			require.Equal(t, s == c.want || s == all, s.has(c.pkg, c.test), "%s in %s", c, s)
@@ -53,7 +55,7 @@ func TestAnEntryWithoutATestIsFound(t *testing.T) {
 }
 
 func TestTheTablesNameTestsThatExist(t *testing.T) {
-	for _, pkg := range quickSuites {
+	for _, pkg := range slices.Concat(quickSuites, nightlySuites) {
 		require.DirExists(t, filepath.Join("../..", pkg))
 	}
 	for _, tests := range []table{toolTests, nightlyTests} {
@@ -69,7 +71,7 @@ func TestTheTablesNameTestsThatExist(t *testing.T) {
 			}
 			for _, entry := range entries {
 				name, _, _ := strings.Cut(entry, "/")
-				if !strings.Contains(string(source), "\nfunc "+name+"(") {
+				if !regexp.MustCompile(`\nfunc ` + name + `\(`).Match(source) {
 					t.Errorf("%s has no %s: correct sets.go or nightly.go", pkg, name)
 				}
 			}
