@@ -105,8 +105,8 @@ run: build ## a broker in the foreground on ./data, with a directory as its tier
 cluster: build ## three brokers in the foreground on ./data/cluster; clients at localhost:9092, 9094 and 9096; SECURE=1 adds TLS, logins and ACLs
 	@exec $(SHELL) cmd/cluster.sh $(BIN)
 
-test: ## the quick loop, with only Go: format, unit tests and a smoke test of the binary; TESTFLAGS=-race adds the race detector
-	$(STATIC) $(GO) run ./integration/testrun quick $(TESTFLAGS)
+test: build ## the quick loop, with only Go: format, unit tests and a smoke test of the binary; TESTFLAGS=-race adds the race detector
+	$(STATIC) $(GO) run ./integration/testrun quick '-binary=$(abspath $(BIN))' $(TESTFLAGS)
 
 test-rest: tools ## the integration suites, and the unit tests that need tools; a missing tool is a failure
 	STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) run ./integration/testrun rest $(TESTFLAGS)

@@ -78,6 +78,7 @@ type run struct {
 	set          set
 	checksFormat bool
 	race         bool
+	binary       string   // what make build made, or ""
 	flags        []string // of go test
 	patterns     []string // of packages
 	tally        *tally
@@ -94,12 +95,14 @@ func parse(args []string) (run, error) {
 		r.flags = []string{"-tags=deploy"}
 	}
 	for _, a := range args[1:] {
-		name, _, _ := strings.Cut(a, "=")
+		name, value, _ := strings.Cut(a, "=")
 		switch {
 		case a == "-h" || a == "-help" || a == "--help":
 			return run{}, flag.ErrHelp
 		case a == "-race":
 			r.race = true
+		case name == "-binary":
+			r.binary = value
 		case name == "-run" || name == "-skip":
 			r.set = all
 			r.flags = append(r.flags, a)

@@ -80,6 +80,8 @@ func (r run) partOf(p listed) part {
 		return simulationPart
 	case startsClusters(p.ImportPath):
 		return clustersPart
+	case slices.Contains(supportPackages, strings.TrimPrefix(p.ImportPath, module)):
+		return unitPart
 	case strings.HasPrefix(p.ImportPath, module+"integration/"):
 		return integrationPart
 	case r.race && needsRaceDetector(p):

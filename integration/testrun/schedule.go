@@ -31,6 +31,11 @@ func (r run) test() bool {
 	defer os.RemoveAll(dir)
 	binary := filepath.Join(dir, "strandline")
 	built := sync.OnceValue(func() bool { return r.buildServer(binary) })
+	if r.set == quick && r.binary != "" {
+		// The smoke suite kills at no named step, so it tests the binary that users run.
+		binary = r.binary
+		built = func() bool { return true }
+	}
 
 	var failed atomic.Bool
 	runPart := func(name part, test func(job) bool) {

@@ -22,16 +22,18 @@ const (
 // deployPackage has the tests of the set deploy. They are behind the build tag deploy.
 const deployPackage = "integration/deploy"
 
-// quickSuites are the packages under integration/ that make test runs. They must need
-// only Go, and take seconds.
-var quickSuites = []string{
+// smokePackage is the one suite of make test that starts the binary.
+const smokePackage = "integration/smoke"
+
+// supportPackages are the packages under integration/ whose tests are unit tests. They
+// must need only Go, and start no server.
+var supportPackages = []string{
 	"integration/archrules",
 	"integration/kit",
 	"integration/kit/distant",
 	"integration/kit/history",
 	"integration/kit/memnet",
 	"integration/kit/mirrorcheck",
-	"integration/smoke",
 	"integration/testrun",
 }
 
@@ -76,7 +78,9 @@ func homeOf(pkg string) set {
 		return nightly
 	case pkg == deployPackage:
 		return deploy
-	case strings.HasPrefix(pkg, "integration/") && !slices.Contains(quickSuites, pkg):
+	case pkg == smokePackage || slices.Contains(supportPackages, pkg):
+		return quick
+	case strings.HasPrefix(pkg, "integration/"):
 		return rest
 	default:
 		return quick

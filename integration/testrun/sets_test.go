@@ -55,7 +55,7 @@ func TestAnEntryWithoutATestIsFound(t *testing.T) {
 }
 
 func TestTheTablesNameTestsThatExist(t *testing.T) {
-	for _, pkg := range slices.Concat(quickSuites, nightlySuites) {
+	for _, pkg := range slices.Concat(supportPackages, nightlySuites, []string{smokePackage, deployPackage}) {
 		require.DirExists(t, filepath.Join("../..", pkg))
 	}
 	for _, tests := range []table{toolTests, nightlyTests} {

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -9,10 +11,19 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+// testdata returns a package for a go test of its own. It reads the package's source,
+// so that Go's test cache notices a change there.
+func testdata(t *testing.T, name string) []string {
+	t.Helper()
+	_, err := os.ReadFile(filepath.Join("testdata", name, name+"_test.go"))
+	require.NoError(t, err)
+	return []string{module + "integration/testrun/testdata/" + name}
+}
+
 func TestAPanicHidesNoOtherTest(t *testing.T) {
 	var out strings.Builder
 	results := newTally(&out)
-	_, ok := results.test(nil, nil, []string{"strandline/integration/testrun/testdata/panics"})
+	_, ok := results.test(nil, []string{"-count=1"}, testdata(t, "panics"))
 	require.False(t, ok)
 	for _, want := range []string{"panic: in the test", "panic: in a goroutine", "an ordinary failure"} {
 		require.Contains(t, out.String(), want)
@@ -25,7 +36,7 @@ func TestAPanicHidesNoOtherTest(t *testing.T) {
 func TestOnlyTheSkipOfALongFormIsAllowed(t *testing.T) {
 	var out strings.Builder
 	results := newTally(&out)
-	cpu, ok := results.test([]string{"STRANDLINE_LONG="}, nil, []string{"strandline/integration/testrun/testdata/skips"})
+	cpu, ok := results.test([]string{"STRANDLINE_LONG="}, []string{"-count=1"}, testdata(t, "skips"))
 	require.True(t, ok, out.String())
 	require.Positive(t, cpu)
 	require.Equal(t, [2]int{0, 2}, [2]int{results.passed, results.skipped}, out.String())
