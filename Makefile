@@ -123,11 +123,11 @@ test-table: tools build build-table ## the tests of the table writer; pyiceberg 
 tools: ## install what a Debian machine lacks: kcat, clients of Python and Node, strace, Chromium, S3 servers, Apache Kafka's tools, Prometheus, golangci-lint, deadcode
 	./integration/tools.sh
 
-test-deploy: tools tools-deploy ## the tests of Terraform, packages, container, Kubernetes and dashboards; some need root
+test-deploy: tools tools-deploy ## the gate's tests of Terraform, the container and Kubernetes; some need root
 	$(STATIC) $(GO) run ./integration/testrun deploy $(TESTFLAGS)
 
-tools-deploy: ## install the tools of test-deploy
-	./integration/deploy/tools.sh
+tools-deploy: ## install the tools of test-deploy; SETS names only some
+	./integration/deploy/tools.sh $(SETS)
 
 # The full forms of what make test-all runs short, each a target of its own.
 LONG = STRANDLINE_LONG=1 $(STATIC) $(GO) test -count=1 -parallel=2 -v
