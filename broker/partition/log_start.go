@@ -213,10 +213,14 @@ func (p *Partition) RemoteAdvanced() { p.refreshLogStart() }
 // BatchBase returns the base offset of the local batch that contains offset. It returns offset itself if that is the log end
 // offset or is not in the local log.
 func (p *Partition) BatchBase(offset cluster.Offset) (cluster.Offset, error) {
-	if offset >= p.log.EndOffset() || offset < p.log.LocalStartOffset() {
+	if offset >= p.log.EndOffset() {
 		return offset, nil
 	}
 	batch, err := p.log.FindBatch(offset)
+	// Local retention may remove the segment at any moment, so this check follows the lookup.
+	if offset < p.log.LocalStartOffset() {
+		return offset, nil
+	}
 	if err != nil {
 		return cluster.NoOffset, p.handleLogError(err)
 	}
