@@ -16,7 +16,7 @@ PREFIX ?= /usr/local
 # No binary here keeps debug information, so the compiler need not write it.
 STATIC = CGO_ENABLED=0 GOFLAGS='-gcflags=all=-dwarf=false $(shell $(GO) env GOFLAGS) -trimpath'
 
-.PHONY: help build build-table test-table test-long-table bench-table install check-release release dependencies image chart manifests run cluster test test-rest test-all test-deploy test-nightly tools tools-deploy lint deadcode bench bench-tier bench-idle bench-partitions bench-mirror bench-bucket docs clean \
+.PHONY: help build build-table test-table test-long-table bench-table install check-release release dependencies image chart manifests run cluster test test-rest test-all test-deploy test-nightly nightly-tests nightly-seeds nightly-loops tools tools-deploy lint deadcode bench bench-tier bench-idle bench-partitions bench-mirror bench-bucket docs clean \
   test-long test-long-upgrades test-long-cluster test-long-steady test-long-bucket-seeds test-long-queue-seeds test-long-mirror-seeds test-long-migration test-long-transactions test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak test-long-groups test-long-clients test-long-compaction test-long-security test-long-recovery test-long-operating test-long-bucket test-long-seeds test-long-scale test-long-brokers test-long-release test-long-helm test-long-terraform fuzz
 
 help: ## this list
@@ -125,6 +125,27 @@ tools: ## install what a Debian machine lacks: kcat, clients of Python and Node,
 
 test-deploy: tools tools-deploy ## the gate's tests of Terraform, the container and Kubernetes; some need root
 	$(STATIC) $(GO) run ./integration/testrun deploy $(TESTFLAGS)
+
+# Each day has 8 seeds of its own. A test with one seed takes the first.
+SEED ?= $(shell date -u +%Y%m%d00)
+SIMULATED := TestSeeds|TestLoneBroker|TestTables|TestBuckets|TestQueues|TestMirrors|TestMoves|TestTotalLoss|TestSeams
+RANDOMISED := TestKill|TestDiskErrors|TestPowerLoss|TestPowerLossMidway|TestCommitsSurviveKills|TestCommitsSurvivePowerLoss|TestOffsetsAreLinearizable|TestCrowdThroughKillsAndPauses|TestDamagedFilesAreMadeAgain|TestHostileGroupRequests|TestChangesWhileCompacting|TestTierOnEqualsTierOff
+SEEDED = STRANDLINE_SEED=$(SEED)-$$(($(SEED) + 7)) STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) run ./integration/testrun all
+
+# -k runs the seeds after a failure too, and -j1 keeps the parts from starving each other.
+test-nightly: tools tools-deploy ## the tests that .ci/run leaves out, and the randomised ones with today's seeds; SEED=N chooses the first; some need root
+	$(MAKE) -k -j1 nightly-tests nightly-seeds nightly-loops
+
+nightly-tests:
+	STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) run ./integration/testrun nightly
+
+nightly-seeds:
+	@echo "to repeat these seeds: make nightly-seeds SEED=$(SEED)"
+	$(SEEDED) '-run=^($(SIMULATED)|$(RANDOMISED))$$' ./integration/{simulation,seams,crashes,protocol,compaction,tier}
+
+# make test runs these with -short, which cuts their loops of fixed seeds.
+nightly-loops:
+	$(STATIC) $(GO) test -count=1 -vet=off ./metadata/node ./tiering/compaction
 
 tools-deploy: ## install the tools of test-deploy; SETS names only some
 	./integration/deploy/tools.sh $(SETS)
@@ -259,13 +280,15 @@ deadcode: ## fail for a function that the binary cannot reach
 	  -f '{{range .Funcs}}{{printf "%s.%s %s\n" $$.Path .Name .Position}}{{end}}' ./cmd/strandline | \
 	  awk 'NR == FNR { kept["strandline/" $$1]; next } NF && !($$1 in kept) { print $$2 ": the product never calls " $$1; dead = 1 } END { exit dead }' $(KEPT) -
 
-# With other tags the linter analyses all imports again, so one pass has every tag.
-# The last two passes are small. They take the files that these tags or Linux leave out.
-LINT_TAGS := --build-tags steps,planted,deploy,moto
+# With other tags the linter analyses all imports again, so one pass has the tags together. It
+# leaves out planted, which would compile most packages again. The last passes are small.
+# They take the files that these tags or Linux leave out.
+LINT_TAGS := --build-tags steps,deploy,moto
 lint: deadcode ## deadcode, and golangci-lint on all code, also that behind build tags or for other systems
 	$(LINT) $(LINT_TAGS) ./...
 	cd table && $(LINT) ./...
 	$(LINT) $(LINT_TAGS) --disable unused,revive server/serve/steps_off.go
+	$(LINT) --build-tags planted ./internal/planted
 	GOOS=darwin $(LINT) --tests=false --disable unused ./broker/wire ./internal/background ./internal/disk ./internal/planted
 
 bench: ## Go benchmarks of the hot path

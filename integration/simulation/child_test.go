@@ -48,9 +48,6 @@ type result struct {
 	cpu time.Duration
 }
 
-// plant is planted.Set in a build that has the bugs.
-var plant = func(planted.Bug) {}
-
 // simulate runs a plan in a child process. The caller removes the result's folder.
 func simulate(t *testing.T, plan chaos.Plan, bug planted.Bug) (r result) {
 	t.Helper()
@@ -84,7 +81,7 @@ func simulate(t *testing.T, plan chaos.Plan, bug planted.Bug) (r result) {
 func runChild(t *testing.T, input string) {
 	var j job
 	require.NoError(t, json.Unmarshal([]byte(input), &j))
-	plant(j.Bug)
+	planted.Set(j.Bug)
 	disk.UseSynctestLocks()
 	log, err := os.Create(filepath.Join(j.Dir, "nodes.log"))
 	require.NoError(t, err)

@@ -1,5 +1,3 @@
-//go:build planted
-
 package simulation
 
 import (
@@ -14,8 +12,6 @@ import (
 	"strandline/internal/planted"
 )
 
-func init() { plant = planted.Set }
-
 // exposedBy names the scenario for each bug that random faults find only after many seeds.
 // The short form goes straight to it.
 var exposedBy = map[planted.Bug]string{
@@ -27,6 +23,9 @@ var exposedBy = map[planted.Bug]string{
 // can fail. Each bug must break the safety rule that guards against it. A crash or a timeout does
 // not count.
 func TestPlantedBugsAreCaught(t *testing.T) {
+	if !planted.Built {
+		t.Skip("needs -tags planted: make test-nightly")
+	}
 	for bug, rule := range map[planted.Bug]history.Rule{
 		planted.AckBeforeReplication: history.NothingLost,
 		planted.SkipTruncation:       history.ReplicasIdentical,

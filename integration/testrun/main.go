@@ -91,8 +91,12 @@ func parse(args []string) (run, error) {
 	}
 	named := set(args[0])
 	r := run{set: named, checksFormat: named == quick || named == all, tally: newTally(os.Stdout), costs: &costs{}}
-	if named == deploy || named == nightly {
+	switch named {
+	case deploy:
 		r.flags = []string{"-tags=deploy"}
+	case nightly:
+		// The planted bugs stay off, except in the tests that look for them.
+		r.flags = []string{"-tags=deploy,planted"}
 	}
 	for _, a := range args[1:] {
 		name, value, _ := strings.Cut(a, "=")

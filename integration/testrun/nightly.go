@@ -1,11 +1,107 @@
 package main
 
 // nightlySuites are the packages that only make test-nightly runs. The gate does not compile them.
-var nightlySuites = []string{"integration/groupformat"}
+var nightlySuites = []string{
+	"integration/groupformat", // Apache Kafka's classes read our records. The gate has golden files of them.
+}
 
 // nightlyTests names the tests that only make test-nightly runs. A test of the log,
 // replication, the tier or transactions may be here only if a test in the gate catches
 // a planted bug of its kind.
 var nightlyTests = table{
-	"tiering/objstore/drivers": {"TestOnSeaweedFS", "TestOnVersity", "TestOnGarage"},
+	"integration/clients": {
+		// Libraries other than Java's, librdkafka (confluent, kcat) and franz-go.
+		"TestEveryClientWithEveryCodec/(sarama|kafka-go|kafka-python|aiokafka|kafkajs).*",
+		"TestEveryClientLooksOffsetsUp/(sarama|kafka-go|kafka-python|aiokafka|kafkajs).*",
+		"TestEveryClientAdministersTopics/(sarama|kafka-go|kafka-python|aiokafka|kafkajs).*",
+		"TestEveryClientReadsCompactedLogs/(plain|emptied)/(sarama|kafka-go|kafka-python|aiokafka|kafkajs).*",
+		"TestEveryClientReadsEmptiedObjects/(sarama|kafka-go|kafka-python|aiokafka|kafkajs).*",
+		"TestGroups/(sarama|kafka-go|kafka-python|aiokafka|kafkajs).*",
+		"TestAnInstanceIsOneMember/sarama",
+		"TestPythonProducerAndConsumer",
+		// Each Java member is a virtual machine. The gate has these cases with librdkafka or franz-go,
+		// and Java's members in both protocols.
+		"TestGroups/java_.*_static", "TestAnInstanceIsOneMember/java", "TestMembersSubscribeByExpression/java",
+		// Old releases of Kafka and of its clients, and comparisons with a running Kafka or with Java's Avro.
+		"TestOldClients", "TestOldKafkaTools", "TestDumpsAgreeOnKafkasSegments", "TestAvroVerdictsEqualJavas",
+		// Kafka's tools that need virtual machines of their own. The gate has the same clients as libraries.
+		"TestKafkaVerifiableClients", "TestKafkaShareConsumerTools",
+		// The gate kills each broker under these clients on an ordinary topic, and simulates bucket topics.
+		"TestBucketTopicsThroughKills",
+	},
+	"integration/tier": {
+		// The gate runs the same job on MinIO, with one partition.
+		"TestMainJobOnVersity", "TestMainJobOnSeaweedFS", "TestMainJobOnGarage", "TestMainJobEightPartitions",
+	},
+	"tiering/objstore/drivers": {
+		// The gate has one S3 server, MinIO.
+		"TestOnSeaweedFS", "TestOnVersity", "TestOnGarage",
+	},
+	// Comparisons with a running Apache Kafka.
+	"integration/compaction": {"TestLeavesWhatApacheKafkaLeaves"},
+	"integration/migration":  {"TestMigrationProcedure", "TestMirrorOfKafkaWithZooKeeper"},
+	// The gate has one Streams application, which runs exactly once on a tiered changelog.
+	"integration/streams": {"TestWordCount", "TestAStreamsGroupCountsExactlyOnce"},
+	"integration/cost": {
+		// These counts include background work, so they need an idle machine. The gate counts the
+		// allocations of one produce, one fetch and one commit, and the system calls of the last two.
+		"TestAllocations/.*(in_flight|idempotent|16_KiB|waits_for_it|10_offsets).*",
+		"TestSystemCalls/.*(Produce|in_flight|16_KiB|10_offsets).*",
+	},
+	"integration/console": {
+		// A page in Chromium costs seconds. The gate has logins, rights, escaping, and the pages of the
+		// cluster, topics, records and groups.
+		"TestAccessPage", "TestAGroupWithoutMembersAndAGrowingLagStandsOut", "TestATransactionThatHoldsBackUploadsStandsOut",
+		"TestTheCauseComesBeforeTheGraphs", "TestConfigsAreFilteredAndKeepTheirEdits", "TestFollowingATopicThatIsCreatedAgain",
+		"TestTheConsoleOfSecurityInit", "TestClusterPageNamesTheCauseAndTheRemedy", "TestClusterPageFollowsMovesAndTheLossOfTheQuorum",
+		"TestClusterAndTierNeedDescribeOnTheCluster", "TestALoneBrokerByKeyboardUntilItStops", "TestGroupBehindInTheBucket",
+		"TestPagesNamePartitionsWithoutACommit", "TestGroupReset", "TestGroupsAndRights", "TestGroupsWithABrokerDown",
+		"TestShareGroupPage", "TestATableIsShownToThoseWhoMayDescribeItsTopic", "TestWatchingAMirror",
+		"TestRecordsAreBrowsedOverBothTiers", "TestSearchStopsAndGoesOn", "TestFollowingKeepsUpWithAFastTopic", "TestWritingARecord",
+		"TestRecordsWithABrokerDown", "TestRecordsByTheirSchema", "TestSchemasNeedTheirRights", "TestAnotherRegistry",
+		"TestADeadLetterIsWrittenAgain", "TestAnExportIsWholeOrFails", "TestTierPageShowsBacklogLossAndBill",
+		"TestTierPageNamesABrokerThatIsDown", "TestPagesShowWhatVerifyFound", "TestTierPageShowsTrafficBetweenZones",
+		"TestTopicListSortsAndFilters", "TestStripsShowWhereTheRecordsAre", "TestStripsShowWhatCompactionCanRemove",
+		"TestManyPartitionsArePaged", "TestTopicsWithABrokerDown", "TestCreatingATopicWithoutABackupWarns", "TestTrimmingATieredTopic",
+		"TestTransactionsPage",
+	},
+	"integration/deploy": {
+		// Packages and machines, which need a release build, a Debian root or the AWS command line.
+		"TestRelease", "TestReleasesUpgradeInOrder", "TestReleaseChartNamesItsImage", "TestResizeScript", "TestPolicy",
+		"TestUserDataFormsACluster", "TestUserDataGrowsOneBrokerToThree", "TestUserDataGuards", "TestUserDataSecured", "TestUserDataUnderSystemd",
+		// The gate runs the chart's manifests in TestKubernetes, and Compose without logins.
+		"TestHelm", "TestComposeSecured",
+		// Alerts and dashboards in Prometheus. The gate checks that their metrics exist.
+		"TestEachAlertFiresAndStaysQuiet", "TestDashboardsShowAWorkingCluster", "TestDashboardsCountATransactionOnce",
+		"TestDashboardsShowAMirror", "TestIdleNodesWithoutABucketHaveNoAlertAndNoCost",
+	},
+	"integration/simulation": {
+		// This tests the simulation itself. The seeds that catch its bugs stay in the gate.
+		"TestPlantedBugsAreCaught",
+		// Further seeds of the same plans.
+		"TestSeeds/(3|4|5|6|7)", "TestBuckets/(3|4)", "TestQueues/(2|3)",
+	},
+	"integration/cluster": {
+		// The gate has the same workload, faults and checker in the simulation's TestSeeds.
+		// It kills a cluster of processes at random in TestPipelineThroughKills.
+		"TestChaos",
+		// The gate has TestAddingAndRetiringABroker, TestWaitingForMoves and the simulation's TestMoves.
+		"TestChaosWhileResizing",
+		// The gate runs the script without logins, and has the suite security.
+		"TestMakeClusterScript/secure",
+		// Kafka's tools. The gate moves replicas and leaders through the same APIs.
+		"TestKafkaToolsMoveReplicasAndLeaders",
+	},
+	"integration/transactions": {
+		// The gate has TestPipelineThroughKills, and the same libraries in TestClientsOnALoneBroker.
+		"TestClientsGoOnWhileEachBrokerIsKilled",
+		// The gate has the same case on a directory.
+		"TestAbortedRecordsOnBothTiers/MinIO",
+		// The gate has the same case with Java.
+		"TestClientsReadPastTheLastMarker/aiokafka",
+		// Kafka's tool. The gate calls the same APIs in TestTxnCommands.
+		"TestKafkaTransactionsTool",
+	},
+	// These test a test, and need a build of their own.
+	"tiering/compaction": {"TestPlantedEarlyPurgeRevivesAKey", "TestPlantedDeposedLeaderSwaps"},
 }

@@ -87,10 +87,12 @@ func (r run) buildServer(binary string) bool {
 }
 
 // simulation only computes, so it gets half the processors while the clusters wait.
-// Its build has the planted bugs, which stay off except in the test that looks for them.
 func (r run) simulation(j job) bool {
 	half := max(1, runtime.GOMAXPROCS(0)/2)
-	j.flags = []string{"-count=1", "-tags=planted", fmt.Sprint("-parallel=", half)}
+	j.flags = []string{"-count=1", fmt.Sprint("-parallel=", half)}
+	if r.set == all {
+		j.flags = append(j.flags, "-tags=planted") // for TestPlantedBugsAreCaught
+	}
 	return r.each(1, j)
 }
 

@@ -4,6 +4,9 @@ package planted
 
 import "sync/atomic"
 
+// Built reports whether this build has the bugs.
+const Built = true
+
 var current atomic.Value
 
 // Set switches one bug on in the whole process, or none with "".

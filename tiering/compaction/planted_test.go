@@ -1,5 +1,3 @@
-//go:build planted
-
 package compaction
 
 import (
@@ -12,6 +10,10 @@ import (
 )
 
 func plant(t *testing.T, bug planted.Bug) {
+	if !planted.Built {
+		t.Attr("form", "long") // as kit.OnlyLong
+		t.Skip("needs -tags planted: make test-nightly")
+	}
 	planted.Set(bug)
 	t.Cleanup(func() { planted.Set("") })
 }
