@@ -269,7 +269,8 @@ TOOLBIN = $(or $(shell $(GO) env GOBIN),$(firstword $(subst :, ,$(shell $(GO) en
 LINT_VERSION = $(shell sed -n 's/^lint_version=//p' integration/tools.sh)
 GOLANGCI = $(or $(shell PATH="$(TOOLBIN):$$PATH"; command -v golangci-lint),$(GO) run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v$(LINT_VERSION))
 # The linter's cache holds paths. Shared between checkouts, it misses the nolint comments of one that is gone.
-LINT = $(STATIC) GOLANGCI_LINT_CACHE='$(CURDIR)/bin/lint-cache' $(GOLANGCI) run
+# The linter spends much of its time collecting garbage, unless it may use more memory.
+LINT = GOGC=400 GOMEMLIMIT=6GiB $(STATIC) GOLANGCI_LINT_CACHE='$(CURDIR)/bin/lint-cache' $(GOLANGCI) run
 DEADCODE_VERSION = $(shell sed -n 's/^deadcode_version=//p' integration/tools.sh)
 DEADCODE = $(or $(shell PATH="$(TOOLBIN):$$PATH"; command -v deadcode),$(GO) run golang.org/x/tools/cmd/deadcode@$(DEADCODE_VERSION))
 KEPT := integration/archrules/kept.txt
