@@ -36,6 +36,11 @@ func EarlierBuild(t testing.TB, commit string) (binary string, ok bool) {
 	dir := t.TempDir()
 	run(run("", "git", "rev-parse", "--show-toplevel"), "git", "archive", "-o", filepath.Join(dir, "source.tar"), commit)
 	run(dir, "tar", "xf", "source.tar")
-	run(dir, "go", "build", "-trimpath", "-buildvcs=false", "-ldflags=-w -X main.version="+commit, "-o", "strandline", "./cmd/strandline")
+	args := []string{"build", "-trimpath", "-buildvcs=false", "-ldflags=-w -X main.version=" + commit, "-o", "strandline"}
+	if _, benchmark := t.(*testing.B); !benchmark && !Long() {
+		// A short form measures no speed, and our packages compile a third faster unoptimised.
+		args = append(args, "-gcflags=strandline/...=-N -l -dwarf=false")
+	}
+	run(dir, "go", append(args, "./cmd/strandline")...)
 	return filepath.Join(dir, "strandline"), true
 }
