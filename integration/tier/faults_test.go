@@ -445,9 +445,14 @@ func emptiedBucket(f *faults) {
 	local := f.offset("well", 0, -4)
 	require.Error(f.t, f.read("hurt", 45))
 	f.check("well", 0, local, 105, 1000)
+	// A running broker reads the owner object now and then, so either process may be the one that notices.
+	f.Kill()
+	noticed := strings.Contains(f.Log(), "someone emptied it")
 	f.again(true)
 	require.Error(f.t, f.read("hurt", 45))
-	f.logged("someone emptied it", "the log says that the bucket was emptied")
+	if !noticed {
+		f.logged("someone emptied it", "the log says that the bucket was emptied")
+	}
 	f.check("well", 0, local, 105, 1000)
 	live := f.partition("well", 0).RemoteSegments
 	f.write("well", 0, 105, 100, 1000, time.Time{})
