@@ -14,7 +14,7 @@ TESTFLAGS ?=
 PREFIX ?= /usr/local
 # Tests and the linter compile as `build` does, so all three share the build cache.
 # No binary here keeps debug information, so the compiler need not write it.
-STATIC = CGO_ENABLED=0 GOFLAGS='-gcflags=all=-dwarf=false $(shell $(GO) env GOFLAGS) -trimpath'
+STATIC = CGO_ENABLED=0 GOFLAGS="-gcflags=all=-dwarf=false $$($(GO) env GOFLAGS) -trimpath"
 
 .PHONY: help build build-table test-table test-long-table bench-table install check-release release dependencies image chart manifests run cluster test test-rest test-all test-deploy test-nightly nightly-tests nightly-seeds nightly-loops tools tools-deploy lint deadcode bench bench-tier bench-idle bench-partitions bench-mirror bench-bucket docs clean \
   test-long test-long-upgrades test-long-cluster test-long-steady test-long-bucket-seeds test-long-queue-seeds test-long-mirror-seeds test-long-migration test-long-transactions test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak test-long-groups test-long-clients test-long-compaction test-long-security test-long-recovery test-long-operating test-long-bucket test-long-seeds test-long-scale test-long-brokers test-long-release test-long-helm test-long-terraform fuzz
@@ -128,8 +128,8 @@ test-deploy: tools tools-deploy ## the gate's tests of Terraform, the container 
 
 # Each day has 8 seeds of its own. A test with one seed takes the first.
 SEED ?= $(shell date -u +%Y%m%d00)
-SIMULATED := TestSeeds|TestLoneBroker|TestTables|TestBuckets|TestQueues|TestMirrors|TestMoves|TestTotalLoss|TestSeams
-RANDOMISED := TestKill|TestDiskErrors|TestPowerLoss|TestPowerLossMidway|TestCommitsSurviveKills|TestCommitsSurvivePowerLoss|TestOffsetsAreLinearizable|TestCrowdThroughKillsAndPauses|TestDamagedFilesAreMadeAgain|TestHostileGroupRequests|TestChangesWhileCompacting|TestTierOnEqualsTierOff
+SIMULATED = TestSeeds|TestLoneBroker|TestTables|TestBuckets|TestQueues|TestMirrors|TestMoves|TestTotalLoss|TestSeams
+RANDOMISED = TestKill|TestDiskErrors|TestPowerLoss|TestPowerLossMidway|TestCommitsSurviveKills|TestCommitsSurvivePowerLoss|TestOffsetsAreLinearizable|TestCrowdThroughKillsAndPauses|TestDamagedFilesAreMadeAgain|TestHostileGroupRequests|TestChangesWhileCompacting|TestTierOnEqualsTierOff
 SEEDED = STRANDLINE_SEED=$(SEED)-$$(($(SEED) + 7)) STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) run ./integration/testrun all
 
 # -k runs the seeds after a failure too, and -j1 keeps the parts from starving each other.

@@ -57,9 +57,20 @@ func main() {
 	for _, failure := range t.failures[:min(len(t.failures), 5)] {
 		fmt.Printf("%.2000s\n", failure)
 	}
-	if os.Getenv("STRANDLINE_REQUIRE_TOOLS") == "1" && len(t.forbiddenSkips) > 0 {
+	if toolsAreRequired() && len(t.forbiddenSkips) > 0 {
 		fmt.Println("FAIL: skipped although every tool is required:", strings.Join(t.forbiddenSkips, ", "))
 		ok = false
+	}
+	if ok && t.passed+t.skipped == 0 {
+		fmt.Println("FAIL: no test ran")
+		ok = false
+	}
+	// A choice by the user, which makes the set all, may leave a package without tests.
+	if r.set != all {
+		for _, pkg := range t.withoutATest {
+			fmt.Println("FAIL: no test ran in", pkg)
+			ok = false
+		}
 	}
 	if r.set == nightly {
 		for _, entry := range unmatched(nightlyTests, t.testSeconds) {
@@ -72,6 +83,8 @@ func main() {
 		os.Exit(1)
 	}
 }
+
+func toolsAreRequired() bool { return os.Getenv("STRANDLINE_REQUIRE_TOOLS") == "1" }
 
 // A run is what the command line asks for.
 type run struct {

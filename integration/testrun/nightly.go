@@ -78,8 +78,9 @@ var nightlyTests = table{
 	"integration/simulation": {
 		// This tests the simulation itself. The seeds that catch its bugs stay in the gate.
 		"TestPlantedBugsAreCaught",
-		// Further seeds of the same plans.
-		"TestSeeds/(3|4|5|6|7)", "TestBuckets/(3|4)", "TestQueues/(2|3)",
+		// Further seeds of the same plan. TestBuckets and TestQueues keep theirs, because they check
+		// that all seeds together did enough.
+		"TestSeeds/(3|4|5|6|7)",
 	},
 	"integration/cluster": {
 		// The gate has the same workload, faults and checker in the simulation's TestSeeds.

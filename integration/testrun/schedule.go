@@ -98,6 +98,10 @@ func (r run) simulation(j job) bool {
 
 func (r run) unitWithRace(j job) bool {
 	if _, err := exec.LookPath(cCompiler()); err != nil {
+		if toolsAreRequired() {
+			fmt.Println("FAIL: the race detector needs a C compiler; make tools installs one:", err)
+			return false
+		}
 		fmt.Println("race: no C compiler found, the race detector is off")
 		return r.unit(j)
 	}
@@ -109,8 +113,8 @@ func (r run) unitWithRace(j job) bool {
 }
 
 func cCompiler() string {
-	if cc := os.Getenv("CC"); cc != "" {
-		return cc
+	if words := strings.Fields(os.Getenv("CC")); len(words) > 0 {
+		return words[0]
 	}
 	return "gcc"
 }

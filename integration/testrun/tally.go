@@ -33,6 +33,7 @@ type tally struct {
 	mu                      sync.Mutex
 	expected                int // packages
 	passed, failed, skipped int
+	withoutATest            []string // the packages that passed although none of their tests ran
 	failures                []string // the name and first lines of each
 	forbiddenSkips          []string // the skipped tests that did not call kit.OnlyLong
 	longOnly                map[string]bool
@@ -207,6 +208,9 @@ func (t *tally) finishPackage(p *progress, e event) {
 				t.finishTest(p, event{Action: "fail", Package: e.Package, Test: test})
 			}
 		}
+	}
+	if e.Action == "pass" && len(p.finished) == 0 {
+		t.withoutATest = append(t.withoutATest, e.Package)
 	}
 	clear(p.output)
 	p.running = false

@@ -61,3 +61,11 @@ pass  strandline/b cached (1 of 2)
 `, out.String())
 	})
 }
+
+func TestAPackageThatRunsNoTestIsNoted(t *testing.T) {
+	results := newTally(&strings.Builder{})
+	results.take(event{Action: "pass", Package: "tested", Test: "TestA"})
+	results.take(event{Action: "pass", Package: "tested"})
+	results.take(event{Action: "pass", Package: "idle"})
+	require.Equal(t, []string{"idle"}, results.withoutATest)
+}
