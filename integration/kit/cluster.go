@@ -219,10 +219,14 @@ func (c *Cluster) CreateTopic(name string, partitions int32, replication int16, 
 // Metadata asks one node about all topics. It returns nil if the node does not
 // answer within two seconds.
 func (c *Cluster) Metadata(id int32) *kmsg.MetadataResponse {
-	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(c.Site(id).Client), kgo.RequestTimeoutOverhead(2 * time.Second)}, c.Login...)...)
+	return c.metadataWithin(2*time.Second, id)
+}
+
+func (c *Cluster) metadataWithin(limit time.Duration, id int32) *kmsg.MetadataResponse {
+	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(c.Site(id).Client), kgo.RequestTimeoutOverhead(limit)}, c.Login...)...)
 	require.NoError(c.t, err)
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(c.t.Context(), 2*time.Second)
+	ctx, cancel := context.WithTimeout(c.t.Context(), limit)
 	defer cancel()
 	resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, client.SeedBrokers()[0])
 	if err != nil {
@@ -235,13 +239,27 @@ func (c *Cluster) Metadata(id int32) *kmsg.MetadataResponse {
 // satisfies ok.
 func (c *Cluster) Await(what string, ok func(*kmsg.MetadataResponse) bool) {
 	c.t.Helper()
+	obstacle := "" // of the last round
+	defer func() {
+		if c.t.Failed() && obstacle != "" {
+			c.t.Log(obstacle)
+		}
+	}()
 	Eventually(c.t, ClusterTimeout, what, func() bool {
+		obstacle = ""
 		asked := false
 		for i, s := range c.Nodes {
 			if !s.awake() || s.set["process.roles"] == "controller" {
 				continue
 			}
-			if m := c.Metadata(int32(i + 1)); m == nil || !ok(m) {
+			// A broker under load on a busy machine may need many seconds.
+			m := c.metadataWithin(ClusterTimeout/4, int32(i+1))
+			if m == nil {
+				obstacle = fmt.Sprintf("node %d does not answer", i+1)
+				return false
+			}
+			if !ok(m) {
+				obstacle = fmt.Sprintf("node %d lists %d brokers and the controller %d", i+1, len(m.Brokers), m.ControllerID)
 				return false
 			}
 			asked = true
