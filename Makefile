@@ -134,16 +134,16 @@ SEEDED = STRANDLINE_SEED=$(SEED)-$$(($(SEED) + 7)) STRANDLINE_REQUIRE_TOOLS=1 $(
 
 # -k runs the seeds after a failure too, and -j1 keeps the parts from starving each other.
 test-nightly: tools tools-deploy ## the tests that .ci/run leaves out, and the randomised ones with today's seeds; SEED=N chooses the first; some need root
-	$(MAKE) -k -j1 nightly-tests nightly-seeds nightly-loops
+	$(MAKE) -k -j1 -o tools -o tools-deploy nightly-tests nightly-seeds nightly-loops
 
-nightly-tests:
+nightly-tests: tools tools-deploy ## only the tests that .ci/run leaves out
 	STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) run ./integration/testrun nightly
 
-nightly-seeds:
+nightly-seeds: tools ## only the randomised tests, with the seeds from SEED on
 	@echo "to repeat these seeds: make nightly-seeds SEED=$(SEED)"
 	$(SEEDED) '-run=^($(SIMULATED)|$(RANDOMISED))$$' ./integration/{simulation,seams,crashes,protocol,compaction,tier}
 
-# make test runs these with -short, which cuts their loops of fixed seeds.
+# -short cuts the loops of fixed seeds in these two packages. make test-long-seeds has the others.
 nightly-loops:
 	$(STATIC) $(GO) test -count=1 -vet=off ./metadata/node ./tiering/compaction
 

@@ -204,7 +204,7 @@ program fake-gcs-server "github.com/fsouza/fake-gcs-server@$fake_gcs_version"
 [ ! -e "$cache/azurite/.complete" ] || ln -sf "$cache/azurite/node_modules/.bin/azurite-blob" "$gobin/azurite-blob"
 
 if [ ${#left_out[@]} -gt 0 ]; then
-  say "left out: ${left_out[*]}. make test skips the tests that need them; make test-all fails."
+  say "left out: ${left_out[*]}. make test needs none of them; make test-rest and .ci/run fail without them."
 else
   say "all there"
 fi

@@ -1,10 +1,13 @@
-# The tests that the gate leaves out, and new seeds. A failure prints the command for its seed.
+# The tests that the gate leaves out, and new seeds. A randomised test logs its seed.
 name: Nightly
 
 on:
   schedule:
     - cron: "23 2 * * *"
   workflow_dispatch:
+    inputs:
+      seed:
+        description: The first seed, to repeat a night. By default it is the date as YYYYMMDD00.
 
 permissions:
   contents: read
@@ -26,4 +29,15 @@ jobs:
         with:
           init-shell: none
       # The tests of disks, packages and containers need root.
-      - run: sudo env "PATH=$PATH" make test-nightly
+      - run: sudo env "PATH=$PATH" make test-nightly ${SEED:+"SEED=$SEED"}
+        env:
+          SEED: ${{ inputs.seed }}
+      # A failed seed keeps a folder with its history and logs, which only root may read.
+      - if: failure()
+        run: sudo find /tmp -maxdepth 1 -name 'strandline-se*' -exec tar -czf failed-seeds.tgz {} +
+      - if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: failed-seeds
+          path: failed-seeds.tgz
+          if-no-files-found: ignore

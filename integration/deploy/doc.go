@@ -4,5 +4,6 @@
 // Helm chart run in chroots.
 //
 // The tests have the build tag deploy, so `make test` leaves them out. `make
-// test-deploy` installs their tools with tools.sh and runs them.
+// test-deploy` installs their tools with tools.sh, and runs those of the gate. With
+// TESTFLAGS=-run=. it also runs those of make test-nightly, such as the packages' tests.
 package deploy

@@ -32,7 +32,9 @@ package, -run or -skip, the choice is among all tests, not only the target's:
 
   make test TESTFLAGS=-race
   make test TESTFLAGS=./cmd/...
-  make test TESTFLAGS="-run=TestGroup ./integration/process"`
+  make test TESTFLAGS="-run=TestGroup ./integration/process"
+  make test TESTFLAGS="'-run=TestWalk|TestTopics' ./integration/protocol"
+  make test-deploy TESTFLAGS=-run=TestHelm`
 
 const module = "strandline/"
 
