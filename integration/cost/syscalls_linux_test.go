@@ -12,6 +12,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -31,6 +32,10 @@ var waiting = []string{
 // on a busy machine.
 const spare = 0.4
 
+// backgroundClockReads is the allowance for each second that a load takes, which is
+// many on a busy machine.
+const backgroundClockReads = 100
+
 // TestSystemCalls bounds the system calls that a request makes, by kind.
 func TestSystemCalls(t *testing.T) {
 	if testing.Short() {
@@ -44,7 +49,9 @@ func TestSystemCalls(t *testing.T) {
 			const warm = 50
 			requests := l.prepare(b, warm+l.n)
 			b.run(l, requests[:warm])
+			began := time.Now()
 			counts := trace(t, strace, b.srv.Pid(), func() { b.run(l, requests[warm:]) })
+			background := backgroundClockReads * time.Since(began).Seconds() / float64(l.n)
 			var said []string
 			for _, kind := range slices.Sorted(maps.Keys(counts)) {
 				c := counts[kind]
@@ -59,7 +66,7 @@ func TestSystemCalls(t *testing.T) {
 				said = append(said, text)
 				if kind == "clock_gettime" {
 					// Background work reads the clock at each yield, in bursts of hundreds.
-					require.Less(t, each, 1.0, kind)
+					require.Less(t, each, 1+background, kind)
 				} else if !slices.Contains(waiting, kind) {
 					require.LessOrEqual(t, each, l.calls[kind]+spare, kind)
 					// A socket that has nothing, or no room, says so before it is waited for.
