@@ -425,7 +425,10 @@ func TestFailingStoreThroughARealNode(t *testing.T) {
 		for n, p := range partitions { // writes and local reads go on
 			want[n] = append(want[n], b.produce(p, 60, 500)...)
 		}
-		b.eventually("the outage is seen", func() bool { return !b.archiver.Store().OK })
+		b.eventually("the outage is seen", func() bool {
+			store := b.archiver.Store()
+			return !store.OK && store.LastError != "" // it is not OK before the first probe either
+		})
 		faults.SetOutage(false)
 		for _, p := range partitions {
 			b.eventually("everything arrives", func() bool { return p.Status().PendingSegments == 0 })
