@@ -32,7 +32,8 @@ func TestRelease(t *testing.T) {
 	clone, host := pkgClone(t), "linux_"+runtime.GOARCH
 	sh := func(script string, args ...string) string {
 		t.Helper()
-		return boxShell(t, clone, "export CGO_ENABLED=0 GOFLAGS='-trimpath -buildvcs=auto'\n"+script, args...)
+		// With the flags of make, go install finds its packages compiled.
+		return boxShell(t, clone, "export CGO_ENABLED=0 GOFLAGS='-gcflags=all=-dwarf=false -trimpath -buildvcs=auto'\n"+script, args...)
 	}
 	packages := t.TempDir()
 	build := func(name, targets string) {
