@@ -31,7 +31,9 @@ var longSession = map[string]string{"broker.session.timeout.ms": "600000", "brok
 // Its brokers have a session of ten minutes, so that a stall of the machine moves no leader.
 // A broker that is killed or stopped is still replaced at once, because its sockets close.
 // A test that waits for the successor of a frozen or cut-off broker must call
-// WithDefaultTimeouts, or set a session. Benchmarks and long forms have the default timeouts.
+// WithDefaultTimeouts, or set a session. So must one that waits for a killed broker to leave
+// Metadata's list, if the cluster has transactions or bucket topics.
+// Benchmarks and long forms have the default timeouts.
 type Cluster struct {
 	Nodes  []*Server // node i is at index i-1
 	Voters string    // controller.quorum.voters
