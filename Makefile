@@ -16,7 +16,7 @@ PREFIX ?= /usr/local
 # No binary here keeps debug information, so the compiler need not write it.
 STATIC = CGO_ENABLED=0 GOFLAGS="-gcflags=all=-dwarf=false $$($(GO) env GOFLAGS) -trimpath"
 
-.PHONY: help build build-table test-table test-long-table bench-table install check-release release dependencies image chart manifests run cluster test test-rest test-all test-deploy test-nightly nightly-tests nightly-seeds nightly-loops tools tools-deploy lint deadcode bench bench-tier bench-idle bench-partitions bench-mirror bench-bucket docs clean \
+.PHONY: help build build-table test-table test-long-table bench-table install check-release release dependencies image chart manifests run cluster test test-rest test-all test-deploy test-nightly nightly-tests nightly-seeds nightly-loops nightly-race tools tools-deploy lint deadcode bench bench-tier bench-idle bench-partitions bench-mirror bench-bucket docs clean \
   test-long test-long-upgrades test-long-cluster test-long-steady test-long-bucket-seeds test-long-queue-seeds test-long-mirror-seeds test-long-migration test-long-transactions test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak test-long-groups test-long-clients test-long-compaction test-long-security test-long-recovery test-long-operating test-long-bucket test-long-seeds test-long-scale test-long-brokers test-long-release test-long-helm test-long-terraform fuzz
 
 help: ## this list
@@ -134,7 +134,7 @@ SEEDED = STRANDLINE_SEED=$(SEED)-$$(($(SEED) + 7)) STRANDLINE_REQUIRE_TOOLS=1 $(
 
 # -k runs the seeds after a failure too, and -j1 keeps the parts from starving each other.
 test-nightly: tools tools-deploy ## the tests that .ci/run leaves out, and the randomised ones with today's seeds; SEED=N chooses the first; some need root
-	$(MAKE) -k -j1 -o tools -o tools-deploy nightly-tests nightly-seeds nightly-loops
+	$(MAKE) -k -j1 -o tools -o tools-deploy nightly-tests nightly-seeds nightly-loops nightly-race
 
 nightly-tests: tools tools-deploy ## only the tests that .ci/run leaves out
 	STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) run ./integration/testrun nightly
@@ -146,6 +146,10 @@ nightly-seeds: tools ## only the randomised tests, with the seeds from SEED on
 # -short cuts the loops of fixed seeds in these two packages. make test-long-seeds has the others.
 nightly-loops:
 	$(STATIC) $(GO) test -count=1 -vet=off ./metadata/node ./tiering/compaction
+
+# .ci/run gives the race detector only to the other packages.
+nightly-race: tools
+	STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) run ./integration/testrun all -race '-skip=^TestOn(SeaweedFS|Versity|Garage)$$' ./{admin,cmd,schema,server}/... ./tiering/objstore/drivers
 
 tools-deploy: ## install the tools of test-deploy; SETS names only some
 	./integration/deploy/tools.sh $(SETS)

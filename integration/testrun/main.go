@@ -4,8 +4,9 @@
 // Unit tests mostly compute and those of integration/ mostly wait, so both run at the
 // same time. The unit tests run with -short, beside two integration packages at a time.
 // In the set quick they use Go's test cache, unless -count=1 is given. The flag -race
-// reaches only the unit tests of concurrent packages. The tests of integration/ drive a
-// server process, where the detector would see nothing. After a panic, the rest of that
+// reaches only the unit tests of concurrent packages, and -race=core only those of the
+// log, the metadata and the tier. The tests of integration/ drive a server process,
+// where the detector would see nothing. After a panic, the rest of that
 // package runs in a new process.
 //
 // It prints one line a package with its seconds, the reason of each skip, the output of
@@ -93,6 +94,7 @@ type run struct {
 	set          set
 	checksFormat bool
 	race         bool
+	onlyCore     bool     // limits race
 	binary       string   // what make build made, or ""
 	flags        []string // of go test
 	patterns     []string // of packages
@@ -120,6 +122,9 @@ func parse(args []string) (run, error) {
 			return run{}, flag.ErrHelp
 		case a == "-race":
 			r.race = true
+		case a == "-race=core":
+			r.race = true
+			r.onlyCore = true
 		case name == "-binary":
 			r.binary = value
 		case name == "-run" || name == "-skip":

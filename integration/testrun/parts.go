@@ -84,6 +84,8 @@ func (r run) partOf(p listed) part {
 		return unitPart
 	case strings.HasPrefix(p.ImportPath, module+"integration/"):
 		return integrationPart
+	case r.onlyCore && !inCore(p.ImportPath):
+		return unitPart
 	case r.race && needsRaceDetector(p):
 		return racePart
 	default:

@@ -18,6 +18,13 @@ var sequential = map[string]string{
 	"tiering/segmentobject":  "a test counts with an atomic",
 }
 
+// inCore reports whether -race=core reaches a package. The others would have the clouds' and
+// the schemas' libraries compiled a second time. make nightly-race names them too.
+func inCore(pkg string) bool {
+	outside := []string{"admin/", "cmd/", "schema/", "server/", "tiering/objstore/drivers"}
+	return !slices.ContainsFunc(outside, func(prefix string) bool { return strings.HasPrefix(pkg, module+prefix) })
+}
+
 // needsRaceDetector reports whether a package's code or tests may share memory between
 // goroutines. A file that cannot be read counts as one that does.
 func needsRaceDetector(p listed) bool {

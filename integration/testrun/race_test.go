@@ -33,3 +33,14 @@ func TestOnlyConcurrentPackagesGetTheRaceDetector(t *testing.T) {
 		racePart: {module + "broker/txncoord"},
 	}, parts)
 }
+
+func TestTheGateGivesTheRaceDetectorToTheCore(t *testing.T) {
+	r, err := parse([]string{"quick", "-race=core", module + "broker/txncoord", module + "admin/progress"})
+	require.NoError(t, err)
+	parts, err := r.parts()
+	require.NoError(t, err)
+	require.Equal(t, map[part][]string{
+		unitPart: {module + "admin/progress"},
+		racePart: {module + "broker/txncoord"},
+	}, parts)
+}
