@@ -151,8 +151,8 @@ nightly-loops:
 nightly-race: tools
 	STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) run ./integration/testrun all -race '-skip=^TestOn(SeaweedFS|Versity|Garage)$$' ./{admin,cmd,schema,server}/... ./tiering/objstore/drivers
 
-tools-deploy: ## install the tools of test-deploy; SETS names only some
-	./integration/deploy/tools.sh $(SETS)
+tools-deploy: ## install the tools of test-deploy
+	./integration/deploy/tools.sh
 
 # The full forms of what make test-all runs short, each a target of its own.
 LONG = STRANDLINE_LONG=1 $(STATIC) $(GO) test -count=1 -parallel=2 -v
