@@ -44,6 +44,8 @@ type Broker struct {
 	AllowIfNoACL         bool
 	SuperUsers           []string
 
+	MirrorIAM MirrorIAM
+
 	LogFormat string // text or json
 	LogLevel  string // debug, info, warn, error
 	ReadyFile string

@@ -159,6 +159,8 @@ func parseScalarFields(v values) Broker {
 		RequestTimeout:       v.ms("request.timeout.ms"),
 		PartitionSeriesMax:   v.int32("metrics.partition.series.max"),
 
+		MirrorIAM: MirrorIAM{Hosts: v.list(MirrorIAMHostsKey), Roles: v.list(MirrorIAMRolesKey)},
+
 		RetentionCheckEvery: v.ms("log.retention.check.interval.ms"),
 		InitialTaskDelay:    v.ms("log.initial.task.delay.ms"),
 
