@@ -280,16 +280,26 @@ func (h *Handler) createTopicSync(topic request.NewTopic) {
 	}()
 	ctx, cancel := h.withTimeout(h.ctx, 0)
 	defer cancel()
-	res, err := submitToController[request.CreateTopicsResult](ctx, h, request.CreateTopics{Topics: []request.NewTopic{topic}})
-	if err == nil && len(res.Topics) == 1 {
-		err = res.Topics[0].Err
-	}
+	err := h.submitAutoCreation(ctx, topic)
 	switch code := codeOf(err); {
 	case code == codeNone:
 		h.cfg.Logger.Info("topic created because a client asked for it", "topic", name)
 	case code != codeTopicAlreadyExists && h.ctx.Err() == nil && h.create.refused.Allow(name, autoCreateFailureLogInterval):
 		h.cfg.Logger.Warn("topic not created although a client asked for it; this is said once a minute", "topic", name, "error", err)
 	}
+}
+
+func (h *Handler) submitAutoCreation(ctx context.Context, topic request.NewTopic) error {
+	if !topic.Internal {
+		if err := h.cfg.RefuseAutoCreation(ctx, []string{topic.Name})[topic.Name]; err != nil {
+			return err
+		}
+	}
+	res, err := submitToController[request.CreateTopicsResult](ctx, h, request.CreateTopics{Topics: []request.NewTopic{topic}})
+	if err == nil && len(res.Topics) == 1 {
+		err = res.Topics[0].Err
+	}
+	return err
 }
 
 // topicNameProblem says what is wrong with a topic's name, "" if nothing is.

@@ -112,7 +112,15 @@ func (h *Handler) mayDescribeTopics(c call, names []string) bool {
 // errors as text for the heartbeat's status.
 func (h *Handler) createInternalTopics(ctx context.Context, c call, topics []streams.InternalTopic) string {
 	req := &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: int32(internalTopicCreationTimeout.Milliseconds())}
+	asking, cancel := context.WithTimeout(ctx, internalTopicCreationTimeout)
+	defer cancel()
+	refusals := h.cfg.RefuseAutoCreation(asking, mapSlice(topics, func(t streams.InternalTopic) string { return t.Name }))
+	var failed []string
 	for _, t := range topics {
+		if refusals[t.Name] != nil { // the reason could name the source's address, which the client may not see
+			failed = append(failed, t.Name+" (a mirror may need this name; see `strandline mirror status`)")
+			continue
+		}
 		asked := kmsg.CreateTopicsRequestTopic{Topic: t.Name, NumPartitions: t.Partitions, ReplicationFactor: t.Replication}
 		if t.Replication == 0 {
 			asked.ReplicationFactor = -1
@@ -125,7 +133,6 @@ func (h *Handler) createInternalTopics(ctx context.Context, c call, topics []str
 	resp := h.createTopics(ctx, c, req)
 	h.auditChange(c, req, resp)
 	const shown = 3
-	var failed []string
 	for _, t := range resp.Topics {
 		if t.ErrorCode != codeNone && t.ErrorCode != codeTopicAlreadyExists && t.ErrorCode != codeRequestTimedOut {
 			failed = append(failed, fmt.Sprintf("%s (%.500s)", t.Topic, stringOrEmpty(t.ErrorMessage)))

@@ -76,6 +76,8 @@ type Config struct {
 	BrokerEpoch func() cluster.BrokerEpoch
 	// CatchUp, if set, returns once the image holds all that the controller has committed.
 	CatchUp func(ctx context.Context) error
+	// RefuseAutoCreation, if set, returns the reason for each topic that must not be created automatically.
+	RefuseAutoCreation func(ctx context.Context, topics []string) map[string]error
 	// Authorizer checks each request's rights; nil: every client may do everything.
 	Authorizer *authorizer.Authorizer
 	// Audit logs the changes that clients request. It may be nil.
@@ -133,6 +135,9 @@ func New(cfg Config) *Handler {
 	}
 	if cfg.CatchUp == nil {
 		cfg.CatchUp = func(context.Context) error { return nil }
+	}
+	if cfg.RefuseAutoCreation == nil {
+		cfg.RefuseAutoCreation = func(context.Context, []string) map[string]error { return nil }
 	}
 	if cfg.RemoteFetchLimit == nil {
 		cfg.RemoteFetchLimit = new(ratelimit.Limiter)

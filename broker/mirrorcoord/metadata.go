@@ -15,13 +15,17 @@ import (
 )
 
 // currentImage returns an image that holds every change made before the call, unless it also returns an error.
-func (c *Coordinator) currentImage(ctx context.Context) (_ *image.Image, err error) {
+func currentImage(ctx context.Context, m Metadata) (_ *image.Image, err error) {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
-	if c.cfg.Metadata.Image().Clustered() {
-		err = controllerError(c.cfg.Metadata.CatchUp(ctx))
+	if m.Image().Clustered() {
+		err = controllerError(m.CatchUp(ctx))
 	}
-	return c.cfg.Metadata.Image(), err
+	return m.Image(), err
+}
+
+func (c *Coordinator) currentImage(ctx context.Context) (*image.Image, error) {
+	return currentImage(ctx, c.cfg.Metadata)
 }
 
 func (c *Coordinator) submit(ctx context.Context, req request.Request) (request.Result, error) {

@@ -32,16 +32,22 @@ func (c *Coordinator) sourceReader(name string) (sourceReader, error) {
 	return sourceReader{client.Client}, nil
 }
 
+func (s sourceReader) metadata(ctx context.Context, req *kmsg.MetadataRequest) (*kmsg.MetadataResponse, error) {
+	resp, err := req.RequestWith(ctx, s.client)
+	switch {
+	case err == nil:
+		return resp, kerr.ErrorForCode(resp.ErrorCode)
+	case ctx.Err() != nil:
+		return nil, errors.New("the source has not answered in time")
+	}
+	return nil, err
+}
+
 // topics lists the source's topics, except internal ones. Those that it cannot describe are in failed.
 func (s sourceReader) topics(ctx context.Context) (topics map[string]mirror.SourceTopic, failed map[string]error, err error) {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
-	resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, s.client)
-	if err == nil {
-		err = kerr.ErrorForCode(resp.ErrorCode)
-	} else if ctx.Err() != nil {
-		err = errors.New("the source has not answered in time")
-	}
+	resp, err := s.metadata(ctx, kmsg.NewPtrMetadataRequest())
 	if err != nil {
 		return nil, nil, err
 	}

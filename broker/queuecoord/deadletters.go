@@ -98,12 +98,7 @@ func (q *Queues) deadLetterTopic(ctx context.Context, img *image.Image, s group.
 	case strings.HasPrefix(s.DeadLetterTopic, "__") || !strings.HasPrefix(s.DeadLetterTopic, s.DeadLetterPrefix):
 		return nil, fmt.Errorf("the name of topic %s must begin with %q (errors.deadletterqueue.topic.name.prefix), and not with \"__\"", s.DeadLetterTopic, s.DeadLetterPrefix)
 	case !ok && s.DeadLetterAutoCreate:
-		res, err := q.cfg.Submit(ctx, request.CreateTopics{Topics: []request.NewTopic{{
-			Name: s.DeadLetterTopic, Partitions: -1, Replication: -1, Configs: map[string]string{deadLetterEnableKey: "true", "message.timestamp.type": "CreateTime"},
-		}}})
-		if created, ok := res.(request.CreateTopicsResult); ok && len(created.Topics) == 1 {
-			err = created.Topics[0].Err
-		}
+		err := q.createDeadLetterTopic(ctx, s.DeadLetterTopic)
 		return nil, fmt.Errorf("creating topic %s: %w", s.DeadLetterTopic, cmp.Or(err, errors.New("it is not ready yet")))
 	case !ok:
 		return nil, fmt.Errorf("topic %s does not exist; create it with %s=true", s.DeadLetterTopic, deadLetterEnableKey)
@@ -113,6 +108,21 @@ func (q *Queues) deadLetterTopic(ctx context.Context, img *image.Image, s group.
 		return nil, fmt.Errorf("topic %s needs %s=true", t.Name, deadLetterEnableKey)
 	}
 	return t, nil
+}
+
+func (q *Queues) createDeadLetterTopic(ctx context.Context, name string) error {
+	if q.cfg.RefuseAutoCreation != nil {
+		if err := q.cfg.RefuseAutoCreation(ctx, []string{name})[name]; err != nil {
+			return err
+		}
+	}
+	res, err := q.cfg.Submit(ctx, request.CreateTopics{Topics: []request.NewTopic{{
+		Name: name, Partitions: -1, Replication: -1, Configs: map[string]string{deadLetterEnableKey: "true", "message.timestamp.type": "CreateTime"},
+	}}})
+	if created, ok := res.(request.CreateTopicsResult); ok && len(created.Topics) == 1 {
+		err = created.Topics[0].Err
+	}
+	return err
 }
 
 // writeDeadLetterBatch appends one batch of dead letters. If the topic rejects the batch, it retries with half as many. If a

@@ -64,8 +64,10 @@ type Config struct {
 	// TopicSettings returns a topic's effective settings.
 	TopicSettings func(*image.Image, *image.Topic) config.Topic
 	// Submit asks the controller for a change.
-	Submit      func(context.Context, request.Request) (request.Result, error)
-	SessionsMax int
+	Submit func(context.Context, request.Request) (request.Result, error)
+	// RefuseAutoCreation, if set, returns the reason for each topic that must not be created automatically.
+	RefuseAutoCreation func(ctx context.Context, topics []string) map[string]error
+	SessionsMax        int
 	// RemoteLimit bounds the bytes that are read from the remote tier.
 	RemoteLimit *ratelimit.Limiter
 	Mesh        *peer.Mesh

@@ -11,16 +11,30 @@ import (
 	"strandline/server/status/metrics"
 )
 
-// startMirrors starts the parts that copy other clusters. They are idle while there is no mirror.
-func (n *Node) startMirrors(context.Context) error {
-	self := cluster.BrokerID(n.cfg.Broker.NodeID)
-	sources := source.NewPool(source.Config{
+// openMirrorSources prepares the clients of the mirrors' sources, without connecting.
+func (n *Node) openMirrorSources(context.Context) error {
+	n.mirrorSources = source.NewPool(source.Config{
 		Lookup: func(name string) (source.Settings, bool) {
 			m, ok := n.meta.Image().Mirror(name)
 			return mirrorcoord.SourceOf(m), ok
 		},
 		OwnClusterID: n.meta.ClusterID, Dial: n.cfg.Network.Dial,
 	})
+	n.onClose("mirror sources", func(context.Context) error {
+		n.mirrorSources.Close()
+		return nil
+	})
+	return nil
+}
+
+func (n *Node) refuseAutoCreation(ctx context.Context, topics []string) map[string]error {
+	return mirrorcoord.NameGuard{Metadata: n.meta, Sources: n.mirrorSources}.Refusals(ctx, topics)
+}
+
+// startMirrors starts the parts that copy other clusters. They are idle while there is no mirror.
+func (n *Node) startMirrors(context.Context) error {
+	self := cluster.BrokerID(n.cfg.Broker.NodeID)
+	sources := n.mirrorSources
 	n.mirrorFetchers = fetcher.New(fetcher.Config{Self: self, Metadata: n.meta, Replicas: n.replicas, Sources: sources, Logger: n.cfg.Logger})
 	n.mirrors = mirrorcoord.New(mirrorcoord.Config{
 		Self: self, Metadata: n.meta, Submit: tierCheckingSubmitter{n}.Submit, Mesh: n.mesh, Sources: sources,
@@ -43,7 +57,6 @@ func (n *Node) startMirrors(context.Context) error {
 	n.onClose("mirrors", func(context.Context) error {
 		n.mirrors.Close()
 		n.mirrorFetchers.Close()
-		sources.Close()
 		return nil
 	})
 	return nil

@@ -22,6 +22,7 @@ import (
 	"strandline/broker/groupcoord"
 	"strandline/broker/lifecycle"
 	"strandline/broker/mirror/fetcher"
+	"strandline/broker/mirror/source"
 	"strandline/broker/mirrorcoord"
 	"strandline/broker/queuecoord"
 	"strandline/broker/quota"
@@ -162,6 +163,7 @@ type Node struct {
 
 	transactions *txncoord.Coordinator
 
+	mirrorSources  *source.Pool
 	mirrorFetchers *fetcher.Fetchers
 	mirrors        *mirrorcoord.Coordinator
 
@@ -260,6 +262,8 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		// This reads the open logs to raise leader epochs and producer ids, and no replica leads before register. A producer
 		// id that was given out twice would have new records dropped as duplicates.
 		n.startMetadataCheckpoints,
+		// Before the handler, which asks the sources before it creates a topic automatically.
+		n.openMirrorSources,
 		// This builds the handler; becomeReady lets clients in. It comes before register, so that a stopping broker still
 		// answers requests while it hands its partitions over.
 		n.serve,

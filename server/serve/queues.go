@@ -32,7 +32,8 @@ func (n *Node) newSharePartitionManager() *queuecoord.Queues {
 			return config.EffectiveTopic(api.ConfigLayers(&b, img, t))
 		},
 		SessionsMax: int(b.Groups.Share.MaxSessions), RemoteLimit: &n.tierLimits.fetch,
-		Mesh: n.mesh, LimitHit: n.metrics.LimitHit, Logger: n.cfg.Logger,
+		RefuseAutoCreation: n.refuseAutoCreation,
+		Mesh:               n.mesh, LimitHit: n.metrics.LimitHit, Logger: n.cfg.Logger,
 	})
 	n.metrics.DeclareLimit(queuecoord.LimitSessions)
 	n.registry.MustRegister(queues)

@@ -18,6 +18,8 @@ const (
 	MaxResponseBytes = 128 << 20
 	// maxHandshakeBytes bounds a response that has no shape.
 	maxHandshakeBytes = 64 << 10
+	// firstMetadataThatOnlyReads is the first version that can forbid the automatic creation of topics.
+	firstMetadataThatOnlyReads = 4
 )
 
 // ErrResponseTooLarge means that the source announced a response above the limit.
@@ -38,6 +40,13 @@ var responseShapes = map[kmsg.Key]wire.Shape{
 	kmsg.ListGroups:      wire.ParseShape("i32@1 i16 [ str str str@4 str@5 ]"),
 	kmsg.DescribeACLs:    wire.ParseShape("i32 i16 str? [ i8 str i8@1 [ str str i8 i8 ] ]"),
 	kmsg.DescribeConfigs: wire.ParseShape("i32 [ i16 str? i8 str [ str str? i8 i8 i8 [ str str? i8 ]@1 i8@3 str?@3 ] ]"),
+
+	kmsg.DescribeCluster:              wire.ParseShape("i32 i16 str? i8@1 str i32 [ i32 str i32 str? i8@2 ] i32"),
+	kmsg.DescribeClientQuotas:         wire.ParseShape("i32 i16 str? [ [ str str? ] [ str i64 ] ]"),
+	kmsg.DescribeUserSCRAMCredentials: wire.ParseShape("i32 i16 str? [ str i16 str? [ i8 i32 ] ]"),
+	kmsg.ListTransactions:             wire.ParseShape("i32 i16 ( str ) [ str i64 str ]"),
+	kmsg.ListConfigResources:          wire.ParseShape("i32 i16 [ str i8@1 ]"),
+	kmsg.DescribeShareGroupOffsets:    wire.ParseShape("i32 [ str [ str uuid [ i32 i64 i32 i64@1 i16 str? ] ] i16 str? ]"),
 }
 
 // guardedConn lies between kgo and a socket. It refuses requests that could write, and responses
@@ -66,6 +75,9 @@ func (c *guardedConn) Write(p []byte) (int, error) {
 		}
 		response := key.Response()
 		response.SetVersion(int16(binary.BigEndian.Uint16(rest[6:])))
+		if key == kmsg.Metadata && response.GetVersion() < firstMetadataThatOnlyReads {
+			return 0, errors.New("the source is older than Kafka 0.11, and could create the topics that a mirror asks about")
+		}
 		c.mu.Lock()
 		c.awaited = append(c.awaited, response)
 		c.mu.Unlock()
