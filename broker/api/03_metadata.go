@@ -2,16 +2,12 @@ package api
 
 import (
 	"context"
-	"sync"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/internal/cluster"
-	"strandline/internal/ratelimit"
 	"strandline/metadata/access"
 	"strandline/metadata/image"
-	"strandline/metadata/request"
 )
 
 // The authorized operations reported when ACLs are disabled, as bit sets of Kafka's AclOperation. operationsNotRequested is
@@ -27,7 +23,8 @@ const (
 //
 // Versions: an empty topic list requests all topics in v0, and a null list does in later versions. v4 adds the auto-create
 // flag, v8-v10 the cluster's authorized operations, v10 topic ids (usable in requests from v12), and v13 a top-level error.
-func (h *Handler) metadata(_ context.Context, c call, req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
+func (h *Handler) metadata(ctx context.Context, c call, req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
+	notCreated := h.createRequestedTopics(ctx, c, req)
 	img := h.cfg.Cluster.Image()
 	resp := kmsg.NewPtrMetadataResponse()
 	for _, b := range img.Brokers() {
@@ -60,7 +57,7 @@ func (h *Handler) metadata(_ context.Context, c call, req *kmsg.MetadataRequest)
 	if req.Version < 12 && usesTopicIDs(req) {
 		return refuseTopicIDs(req)
 	}
-	h.describeRequestedTopics(img, c, req, resp)
+	h.describeRequestedTopics(img, c, req, notCreated, resp)
 	return resp
 }
 
@@ -89,9 +86,9 @@ func refuseTopicIDs(req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
 	return resp
 }
 
-// describeRequestedTopics describes each requested topic once, in order, and auto-creates missing
-// ones if allowed. If the request has topic ids, names are ignored.
-func (h *Handler) describeRequestedTopics(img *image.Image, c call, req *kmsg.MetadataRequest, resp *kmsg.MetadataResponse) {
+// describeRequestedTopics describes each requested topic once, in order. notCreated has the error codes of automatic
+// creations. If the request has topic ids, names are ignored.
+func (h *Handler) describeRequestedTopics(img *image.Image, c call, req *kmsg.MetadataRequest, notCreated map[string]int16, resp *kmsg.MetadataResponse) {
 	seen := make(map[string]struct{}, len(req.Topics))
 	ids := usesTopicIDs(req)
 	for i := range req.Topics {
@@ -119,54 +116,22 @@ func (h *Handler) describeRequestedTopics(img *image.Image, c call, req *kmsg.Me
 			resp.Topics = append(resp.Topics, topicMetadataError(asked.Topic, [16]byte{}, code))
 			continue
 		}
-		if h.isAutoCreating(*asked.Topic) {
-			resp.Topics = append(resp.Topics, topicMetadataError(asked.Topic, [16]byte{}, h.creationPendingCode()))
-			continue
+		if creationCode, ok := notCreated[*asked.Topic]; ok {
+			code = creationCode
+		} else if code != codeNone && topicNameProblem(*asked.Topic) != "" {
+			code = codeInvalidTopic
 		}
 		if code == codeNone {
 			resp.Topics = append(resp.Topics, h.describeTopic(img, t, c, req))
 			continue
 		}
-		m := topicMetadataError(asked.Topic, [16]byte{}, h.handleMissingTopic(c, *asked.Topic, req))
+		m := topicMetadataError(asked.Topic, [16]byte{}, code)
 		m.IsInternal = cluster.IsInternalTopic(*asked.Topic)
 		if req.IncludeTopicAuthorizedOperations && m.ErrorCode != codeTopicAuthorizationFailed {
 			m.AuthorizedOperations = h.authorizedOperations(c, topicOperations, access.Topic, *asked.Topic)
 		}
 		resp.Topics = append(resp.Topics, m)
 	}
-}
-
-// handleMissingTopic returns the error code for an unknown topic, and starts to auto-create it if
-// allowed. The client then retries. Internal topics are left to their coordinators, which
-// use other settings.
-func (h *Handler) handleMissingTopic(c call, name string, req *kmsg.MetadataRequest) int16 {
-	create := h.cfg.Broker.AutoCreateTopics && (req.Version < 4 || req.AllowAutoTopicCreation)
-	if create && !h.allowedOnClusterOrTopic(c, access.Create, access.Create, name) {
-		return codeTopicAuthorizationFailed
-	}
-	if topicNameProblem(name) != "" {
-		return codeInvalidTopic
-	}
-	if create && !cluster.IsInternalTopic(name) {
-		if !h.isAutoCreating(name) {
-			if !c.Quota.ChargeMutation(h.partitionsCreated(false)(request.NewTopic{Name: name, Partitions: -1}), true) {
-				return h.creationPendingCode() // the client retries after its throttle time
-			}
-			h.auditCreation(c, name)
-		}
-		h.autoCreateTopic(name)
-		return h.creationPendingCode()
-	}
-	return codeUnknownTopicOrPartition
-}
-
-// creationPendingCode returns the error code for a topic that is still being created. Legacy clients need LEADER_NOT_AVAILABLE,
-// because they do not retry UNKNOWN_TOPIC_OR_PARTITION, which Kafka 4 returns.
-func (h *Handler) creationPendingCode() int16 {
-	if h.cfg.Broker.LegacyClients {
-		return codeLeaderNotAvailable
-	}
-	return codeUnknownTopicOrPartition
 }
 
 func topicMetadataError(name *string, id [16]byte, code int16) kmsg.MetadataResponseTopic {
@@ -225,81 +190,6 @@ func offlineReplicas(img *image.Image, p *image.Partition) []int32 {
 		out = append(out, int32(id))
 	}
 	return out
-}
-
-// topicAutoCreations tracks the topics that are being auto-created.
-type topicAutoCreations struct {
-	mu      sync.Mutex
-	names   map[string]chan struct{} // closed when the attempt ends
-	refused ratelimit.Log            // limits the log lines about failed creations
-}
-
-// autoCreateFailureLogInterval is how often a topic's failed auto-creation is logged. Clients retry five
-// times a second for as long as they run.
-const autoCreateFailureLogInterval = time.Minute
-
-// autoCreateTopic starts to create a topic with the defaults.
-func (h *Handler) autoCreateTopic(name string) {
-	h.createTopicAsync(request.NewTopic{Name: name, Partitions: -1, Replication: -1})
-}
-
-// createTopicAsync creates a topic in the background, unless its creation is already running.
-func (h *Handler) createTopicAsync(topic request.NewTopic) {
-	h.create.mu.Lock()
-	defer h.create.mu.Unlock()
-	if _, under := h.create.names[topic.Name]; under || h.ctx.Err() != nil {
-		return
-	}
-	if len(h.create.names) >= ConcurrentTopicAutoCreationsMax {
-		h.cfg.LimitHit(LimitAutoCreate)
-		return
-	}
-	h.create.names[topic.Name] = make(chan struct{})
-	h.wg.Add(1)
-	go h.createTopicSync(topic)
-}
-
-// isAutoCreating reports whether a topic is being created automatically. Metadata names
-// no leader until its partitions accept writes, because a client without retries
-// would lose its first record.
-func (h *Handler) isAutoCreating(name string) bool {
-	h.create.mu.Lock()
-	defer h.create.mu.Unlock()
-	_, under := h.create.names[name]
-	return under
-}
-
-func (h *Handler) createTopicSync(topic request.NewTopic) {
-	name := topic.Name
-	defer h.wg.Done()
-	defer func() {
-		h.create.mu.Lock()
-		close(h.create.names[name])
-		delete(h.create.names, name)
-		h.create.mu.Unlock()
-	}()
-	ctx, cancel := h.withTimeout(h.ctx, 0)
-	defer cancel()
-	err := h.submitAutoCreation(ctx, topic)
-	switch code := codeOf(err); {
-	case code == codeNone:
-		h.cfg.Logger.Info("topic created because a client asked for it", "topic", name)
-	case code != codeTopicAlreadyExists && h.ctx.Err() == nil && h.create.refused.Allow(name, autoCreateFailureLogInterval):
-		h.cfg.Logger.Warn("topic not created although a client asked for it; this is said once a minute", "topic", name, "error", err)
-	}
-}
-
-func (h *Handler) submitAutoCreation(ctx context.Context, topic request.NewTopic) error {
-	if !topic.Internal {
-		if err := h.cfg.RefuseAutoCreation(ctx, []string{topic.Name})[topic.Name]; err != nil {
-			return err
-		}
-	}
-	res, err := submitToController[request.CreateTopicsResult](ctx, h, request.CreateTopics{Topics: []request.NewTopic{topic}})
-	if err == nil && len(res.Topics) == 1 {
-		err = res.Topics[0].Err
-	}
-	return err
 }
 
 // topicNameProblem says what is wrong with a topic's name, "" if nothing is.

@@ -27,7 +27,8 @@ const (
 )
 
 // findCoordinator returns the coordinator of a group or transactional id: the leader of the internal topic partition that
-// stores it, with its endpoint on the client's listener. The first request of each key type creates that internal topic.
+// stores it, with its endpoint on the client's listener. The first request of each key type creates that internal topic,
+// and waits briefly for it.
 //
 // Versions: v1 adds transactional ids, v4 batches of keys, and v6 share coordinator keys, which are refused.
 func (h *Handler) findCoordinator(ctx context.Context, c call, req *kmsg.FindCoordinatorRequest) *kmsg.FindCoordinatorResponse {
@@ -48,6 +49,9 @@ func (h *Handler) findCoordinator(ctx context.Context, c call, req *kmsg.FindCoo
 		} else {
 			h.awaitInternalTopic(ctx, txn.Topic, transactionsTopicSpec)
 		}
+	}
+	if kind == coordinatorGroup && slices.Contains(denials, codeNone) {
+		h.awaitInternalTopic(ctx, groupsTopic, offsetsTopicSpec)
 	}
 	img := h.cfg.Cluster.Image()
 	for i, key := range keys {
@@ -111,10 +115,7 @@ func (h *Handler) coordinatorOf(img *image.Image, c call, keyType int8, key stri
 		return noEndpoint, codeInvalidRequest
 	}
 	t, ok := img.Topic(topic)
-	if !ok && keyType == coordinatorGroup {
-		h.createTopicAsync(offsetsTopicSpec(img, h.cfg.Broker))
-	}
-	if !ok || h.isAutoCreating(topic) || len(t.Partitions) == 0 {
+	if !ok || h.runningCreation(topic) != nil || len(t.Partitions) == 0 {
 		return noEndpoint, codeCoordinatorNotAvailable
 	}
 	p := t.Partitions[cluster.CoordinatorPartition(key, int32(len(t.Partitions)))]

@@ -158,38 +158,6 @@ func TestMetadataInEveryVersion(t *testing.T) {
 	require.Equal(t, []bool{false, true}, []bool{resp.Topics[0].IsInternal, resp.Topics[1].IsInternal})
 }
 
-// Guards against PR-07: the first produce after auto-creation fails.
-func TestTopicsAreCreatedWhenAClientAsksForThem(t *testing.T) {
-	k := newKit(t, nil)
-	c := k.dial()
-	for i := range 20 {
-		name := fmt.Sprintf("auto%d", i)
-		resp := ask[*kmsg.MetadataResponse](c, metadataRequest(true, name, name), 12)
-		require.Len(t, resp.Topics, 1)
-		require.Equal(t, int16(3), resp.Topics[0].ErrorCode)
-		require.Equal(t, name, <-k.created)
-		for { // Metadata names no leader until the creation has finished
-			if resp = ask[*kmsg.MetadataResponse](c, metadataRequest(true, name), 12); resp.Topics[0].ErrorCode == 0 {
-				break
-			}
-			require.Equal(t, int16(3), resp.Topics[0].ErrorCode)
-		}
-		require.Len(t, resp.Topics[0].Partitions, 1)
-		if i > 2 {
-			continue
-		}
-		produced := ask[*kmsg.ProduceResponse](c, produceRequest(-1, name, [16]byte{}, map[int32][]byte{0: batch(now(), "x")}), 9)
-		require.Zero(t, produced.Topics[0].Partitions[0].ErrorCode)
-	}
-	require.Equal(t, int16(3), ask[*kmsg.MetadataResponse](c, metadataRequest(false, "not"), 12).Topics[0].ErrorCode)
-	require.Equal(t, int16(3), ask[*kmsg.MetadataResponse](c, metadataRequest(false, "old"), 3).Topics[0].ErrorCode)
-	require.Equal(t, "old", <-k.created, "before version 4 nobody could say no")
-
-	off := newKit(t, func(b *config.Broker) { b.AutoCreateTopics = false })
-	require.Equal(t, int16(3), ask[*kmsg.MetadataResponse](off.dial(), metadataRequest(true, "no"), 12).Topics[0].ErrorCode)
-	require.Empty(t, off.created)
-}
-
 func newTopics(validate bool, topics ...kmsg.CreateTopicsRequestTopic) *kmsg.CreateTopicsRequest {
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.ValidateOnly, req.TimeoutMillis, req.Topics = validate, hourMillis, topics

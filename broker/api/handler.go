@@ -156,7 +156,7 @@ func New(cfg Config) *Handler {
 	})}
 	h.ctx, h.cancel = context.WithCancel(context.Background())
 	h.ids.lock = make(chan struct{}, 1)
-	h.create.names, h.create.refused.KindsMax = map[string]chan struct{}{}, ConcurrentTopicAutoCreationsMax
+	h.create.names, h.create.refused.KindsMax = map[string]*autoCreation{}, ConcurrentTopicAutoCreationsMax
 	h.downConverter = newDownConverter()
 	return h
 }

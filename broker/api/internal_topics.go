@@ -18,7 +18,7 @@ const groupsTopic = "__consumer_offsets"
 // segmentBytesMin is the minimum of segment.bytes.
 const segmentBytesMin = 1 << 20
 
-// internalTopicCreationTimeout bounds how long a request waits for a new internal topic.
+// internalTopicCreationTimeout bounds how long a heartbeat waits for the internal topics of a Streams group.
 const internalTopicCreationTimeout = 3 * time.Second
 
 // offsetsTopicSpec describes the offsets topic to create.
@@ -78,18 +78,12 @@ func internalTopicReplicationFactor(img *image.Image, b config.Broker, factor in
 // does not have to back off and retry.
 func (h *Handler) awaitInternalTopic(ctx context.Context, name string, describe func(*image.Image, config.Broker) request.NewTopic) (*image.Topic, bool) {
 	img := h.cfg.Cluster.Image()
+	creation := h.runningCreation(name)
 	if _, ok := img.Topic(name); !ok {
-		h.createTopicAsync(describe(img, h.cfg.Broker))
+		creation = h.createTopicAsync(describe(img, h.cfg.Broker))
 	}
-	h.create.mu.Lock()
-	created := h.create.names[name]
-	h.create.mu.Unlock()
-	if created != nil {
-		select {
-		case <-created:
-		case <-time.After(internalTopicCreationTimeout):
-		case <-ctx.Done():
-		}
+	if creation != nil {
+		creation.await(ctx)
 	}
 	t, ok := h.cfg.Cluster.Image().Topic(name)
 	return t, ok && len(t.Partitions) > 0

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -70,6 +71,8 @@ type kit struct {
 	created  chan string // receives the names of created topics, where there is room
 	asked    chan request.NewTopic
 	refuse   error // answers every request to the controller
+	// absent, if set, makes requests to the controller wait until it is closed.
+	absent   atomic.Pointer[chan struct{}]
 	features request.UpdateFeatures
 	// refuseFeatures answers UpdateFeatures.
 	refuseFeatures error
@@ -159,7 +162,14 @@ func (k *kit) Get(tp cluster.TopicPartition) (api.Partition, error) {
 	return nil, fmt.Errorf("%s: no replica here", tp)
 }
 
-func (k *kit) Submit(_ context.Context, req request.Request) (request.Result, error) {
+func (k *kit) Submit(ctx context.Context, req request.Request) (request.Result, error) {
+	if absent := k.absent.Load(); absent != nil {
+		select {
+		case <-*absent:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.refuse != nil {

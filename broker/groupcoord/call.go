@@ -10,7 +10,11 @@ import (
 	"strandline/broker/group"
 	"strandline/broker/partition"
 	"strandline/broker/quota"
+	"strandline/internal/chans"
 )
+
+// loadingPauseMax is the longest of the doubling pauses while a partition loads. They add up to about a second.
+const loadingPauseMax = 512 * time.Millisecond
 
 // pendingCall is a request waiting for its reply from the goroutine that owns the group's offsets partition.
 type pendingCall struct {
@@ -21,13 +25,19 @@ type pendingCall struct {
 type shardRequestFunc func(s *shard, now time.Time, tx *coordruntime.Tx, token group.RequestToken)
 
 // runOnGroup runs ev on the goroutine that owns the group's offsets partition, and waits for the reply. It gives up when ctx
-// ends or the timeout, if positive, expires.
+// ends or the timeout, if positive, expires. It waits briefly for a partition that is loading, as it is when a cluster's first
+// group joins: after COORDINATOR_LOAD_IN_PROGRESS, kafkajs reports a crash, and other clients pause for seconds.
 func (g *Groups) runOnGroup(ctx context.Context, groupID string, timeout time.Duration, ev shardRequestFunc) (group.Reply, error) {
 	p, err := g.offsetsPartitionFor(groupID)
 	if err != nil {
 		return group.Reply{}, err
 	}
-	return g.runOnPartition(ctx, p, timeout, ev)
+	for pause := time.Millisecond; ; pause *= 2 {
+		r, err := g.runOnPartition(ctx, p, timeout, ev)
+		if !errors.Is(err, group.ErrCoordinatorLoading) || pause > loadingPauseMax || !chans.Sleep(ctx, pause) {
+			return r, err
+		}
+	}
 }
 
 func (g *Groups) runOnPartition(ctx context.Context, p int32, timeout time.Duration, ev shardRequestFunc) (group.Reply, error) {

@@ -351,7 +351,7 @@ for topic in sys.argv[2:]:
 		kit.Eventually(t, 20*time.Second, "all have a leader", func() bool {
 			ready := 0
 			for _, m := range metadata(c, 12, true, names...).Topics {
-				require.Contains(t, []int16{0, kerr.UnknownTopicOrPartition.Code, kerr.LeaderNotAvailable.Code}, m.ErrorCode, "only what can be tried again")
+				require.Contains(t, []int16{0, kerr.LeaderNotAvailable.Code}, m.ErrorCode, "only what clients try again")
 				if m.ErrorCode == 0 && len(m.Partitions) == 1 && m.Partitions[0].Leader >= 0 {
 					ready++
 				}

@@ -128,12 +128,6 @@ func walkOver(t *testing.T, addr string, legacy bool) {
 	if b, err := os.ReadFile(walkFile); err == nil {
 		require.NoError(t, json.Unmarshal(b, &recorded))
 	}
-	for id, entry := range recorded {
-		if legacy && strings.HasPrefix(id, "Metadata ") && strings.HasSuffix(id, " a topic to be created") {
-			topics := entry.(map[string]any)["answer"].(map[string]any)["Topics"].([]any)
-			topics[0].(map[string]any)["ErrorCode"] = 5.0 // LEADER_NOT_AVAILABLE, as old brokers answered
-		}
-	}
 	reached := map[string]any{}
 	c := kit.Dial(t, addr)
 	cluster := ask[*kmsg.DescribeClusterResponse](c, &kmsg.DescribeClusterRequest{Version: 1, EndpointType: 1}).ClusterID

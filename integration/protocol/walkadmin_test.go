@@ -29,6 +29,7 @@ var walk = map[int16]walkRow{
 var walkDiffers = map[string]string{
 	"Fetch 1[678] a broker that is no replica, who leads": "it is told where the leader is",
 	"Share(Fetch|Acknowledge) . never delivered":          "the member does not hold the records, as after a change of leader",
+	"Metadata .* a topic to be created":                   "the response waits for the topic",
 	"CreateTopics 7 validated only":                       "a topic that is not made has no id",
 	"StreamsGroupDescribe [01] one with a member":         "the internal topics have their counts at once, not only after the next record of the group",
 }

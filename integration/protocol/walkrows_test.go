@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/broker/storage/recordbatch"
@@ -419,7 +420,14 @@ var metadataRow = walkRow{
 		{name: "a topic to be created", ask: metadataAsking(func(w *world, r *kmsg.MetadataRequest, _ int16) {
 			r.AllowAutoTopicCreation = true
 			r.Topics = []kmsg.MetadataRequestTopic{{Topic: kmsg.StringPtr(w.name())}}
-		}), after: func(w *world) any {
+		}), mean: func(w *world, resp kmsg.Response) {
+			// On a stalled machine, the wait for the topic can end first.
+			topic := &resp.(*kmsg.MetadataResponse).Topics[0]
+			if !reference() {
+				require.Contains(w.t, []int16{0, kerr.LeaderNotAvailable.Code}, topic.ErrorCode)
+				*topic = kmsg.MetadataResponseTopic{Topic: topic.Topic}
+			}
+		}, after: func(w *world) any {
 			return w.await(func() bool { return metadata(w.c, 9, false, w.names[0]).Topics[0].ErrorCode == 0 })
 		}},
 	},

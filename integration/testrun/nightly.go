@@ -18,7 +18,7 @@ var nightlyTests = table{
 		"TestEveryClientReadsEmptiedObjects/(sarama|kafka-go|kafka-python|aiokafka|kafkajs).*",
 		"TestGroups/(sarama|kafka-go|kafka-python|aiokafka|kafkajs).*",
 		"TestAnInstanceIsOneMember/sarama",
-		"TestPythonProducerAndConsumer",
+		"TestPythonProducerAndConsumer", "TestFirstUseOfNewTopics",
 		// Each Java member is a virtual machine. The gate has these cases with librdkafka or franz-go,
 		// and Java's members in both protocols.
 		"TestGroups/java_.*_static", "TestAnInstanceIsOneMember/java", "TestMembersSubscribeByExpression/java",
