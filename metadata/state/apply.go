@@ -96,14 +96,31 @@ func (s *State) apply(at image.Position, c command.Command, data []byte) error {
 	if img.Level() != before.Level() {
 		durability = store.Sync // make a new format level durable, so older builds refuse the database after a crash
 	}
-	if err := e.batch.Commit(durability); err != nil {
+	changed, err := s.commitAndPublish(e, history, durability)
+	if err != nil {
 		return err
 	}
-	change := Change{Image: img, Delta: delta, Partitions: s.publish(img, history, e)}
+	change := Change{Image: img, Delta: delta, Partitions: changed}
 	if s.cfg.Applied != nil && (!delta.Empty() || len(change.Partitions) > 0) {
 		s.cfg.Applied(change)
 	}
 	return nil
+}
+
+// commitAndPublish stores a command's changes and shows them to readers. It returns the partitions that they changed.
+func (s *State) commitAndPublish(e *catalogEdits, history History, durability store.Durability) ([]cluster.TopicPartition, error) {
+	s.publishing <- struct{}{}
+	defer func() { <-s.publishing }()
+	if err := e.batch.Commit(durability); err != nil {
+		return nil, err
+	}
+	return s.publish(e.to, history, e), nil
+}
+
+// awaitPublished returns once the summaries show every command that the database showed at the call.
+func (s *State) awaitPublished() {
+	s.publishing <- struct{}{}
+	<-s.publishing
 }
 
 // skipRefusedCommand moves the applied index over a refused command.

@@ -158,9 +158,13 @@ func (s *State) FindOffset(tp cluster.TopicPartition, o cluster.Offset) (catalog
 		db, sum := s.db, s.summaryLocked(tp)
 		s.mu.RUnlock()
 		seg, ok, err := catalog.FindOffset(sum, segmentReader{r: db, tp: tp}, o)
-		if !s.dbWasReplaced(err, db) {
-			return seg, ok, err
+		if s.dbWasReplaced(err, db) {
+			continue
 		}
+		if err == nil && !ok && sum.LogStart <= o && o < sum.RemoteEnd {
+			s.awaitPublished() // the database may be one command ahead of the summary (T8)
+		}
+		return seg, ok, err
 	}
 }
 

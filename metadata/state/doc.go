@@ -28,6 +28,8 @@
 //     one is complete, durable and was opened.
 //   - T7 The History is written in the command's batch, and travels in snapshots. It
 //     claims nothing about commands that an older release has applied.
+//   - T8 If FindOffset misses a segment because it has expired, the summary already has the
+//     higher log start. So a reader can tell an expired offset from a missing segment.
 //
 // Errors: ErrNewerFormat, ErrStopped; *command.CorruptError,
 // *command.UnknownRecordError, *image.CorruptError, *catalog.CorruptError,

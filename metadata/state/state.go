@@ -73,6 +73,9 @@ type State struct {
 	stopped atomic.Pointer[error]
 	counts  struct{ applied, refused, skipped, restores atomic.Uint64 }
 
+	// publishing is full from a command's commit to the database until the summaries and the image show it too.
+	publishing chan struct{}
+
 	mu      sync.RWMutex
 	closed  bool
 	db      *store.DB
@@ -92,7 +95,7 @@ func Open(cfg Config) (*State, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	s := &State{cfg: cfg, log: cfg.Logger, folders: dbFolders{fs: cfg.FS, dir: cfg.Dir}}
+	s := &State{cfg: cfg, log: cfg.Logger, folders: dbFolders{fs: cfg.FS, dir: cfg.Dir}, publishing: make(chan struct{}, 1)}
 	if err := disk.EnsureDir(cfg.FS, cfg.Dir); err != nil {
 		return nil, fmt.Errorf("metadata state folder: %w", err)
 	}

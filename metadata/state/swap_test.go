@@ -69,3 +69,34 @@ func TestReadersSeeASwapWholeOrNotAtAll(t *testing.T) {
 	require.Equal(t, before, contents(t, s))
 	require.NoError(t, s.Close())
 }
+
+// T8. The reader always asks for the segment that expires next, as a consumer at the log start does.
+func TestAnExpiredSegmentIsMissedOnlyBelowTheLogStart(t *testing.T) {
+	const count = 2000
+	s := open(t, disktest.NewCrash(1))
+	a := begin(t, s)
+	a.apply(t, s, newTopic(1, 1)...)
+	tp := cluster.TopicPartition{Topic: topicID(1)}
+	for n := range count {
+		a.apply(t, s, started(tp, n, cluster.Offset(n), cluster.Offset(n+1)), published(tp, n, int64(n)))
+	}
+
+	var done atomic.Bool
+	var reading sync.WaitGroup
+	reading.Go(func() {
+		for at := cluster.Offset(0); !done.Load(); {
+			_, ok, err := s.FindOffset(tp, at)
+			sum, _ := s.Summary(tp)
+			if !assert.NoError(t, err) || !assert.True(t, ok || at < sum.LogStart, "offset %d", at) {
+				return
+			}
+			at = sum.LogStart
+		}
+	})
+	for start := cluster.Offset(1); start < count; start++ {
+		a.apply(t, s, command.SegmentChanged{Partition: tp, Event: catalog.LogStartEvent{Offset: start, BatchBase: start}})
+	}
+	done.Store(true)
+	reading.Wait()
+	require.NoError(t, s.Close())
+}
