@@ -14,6 +14,7 @@ import (
 
 	"strandline/broker/partition"
 	"strandline/broker/storage/cleaner"
+	"strandline/internal/cluster"
 	"strandline/internal/disk"
 )
 
@@ -113,8 +114,12 @@ func (s *Space) diskFull(d *dir) bool {
 		return false
 	}
 	usage, err := s.fs.Usage(d.Path)
-	if err != nil || usage.FreeBytes >= s.reserve {
+	if err != nil {
 		return false // housekeeping will get the same error and handle it
+	}
+	d.freeBytes.Store(usage.FreeBytes)
+	if usage.FreeBytes >= s.reserve {
+		return false
 	}
 	d.room.full.Store(true) // housekeeping logs the shortage and frees space
 	return true
@@ -124,14 +129,23 @@ func (s *Space) diskFull(d *dir) bool {
 // and below evictionThreshold, so that uploaded segments make room.
 func (s *Space) mirrorPauseThreshold() int64 { return s.reserve + s.reserve/4 }
 
-// diskLow reports whether mirrors must pause their writes to a directory.
+// diskLow reports whether mirrors must pause their writes to a directory. It uses the last measurement, which each write near
+// the reserve renews (see diskFull).
 func (s *Space) diskLow(d *dir) bool {
-	floor := s.mirrorPauseThreshold()
-	if d.freeBytes.Load()-floor >= nearReserveBytes {
+	if d.offlineErr() != nil || d.totalBytes.Load() == 0 {
 		return false
 	}
-	usage, err := s.fs.Usage(d.Path)
-	return err == nil && usage.FreeBytes < floor
+	return d.room.full.Load() || d.freeBytes.Load() < s.mirrorPauseThreshold()
+}
+
+// LowDirs returns the log directories to which mirrors must pause their writes. It does not wait for a disk.
+func (s *Space) LowDirs() (low []cluster.DirectoryID) {
+	for _, d := range s.dirs {
+		if s.diskLow(d) {
+			low = append(low, d.ID)
+		}
+	}
+	return low
 }
 
 // newBallast reserves space for a directory's checkpoints. On a full disk,
@@ -260,7 +274,7 @@ func (s *Space) reclaimSpace(ctx context.Context, d *dir) {
 // ReplicasOnFullDisks describes the replicas that cannot be written for lack of space.
 func (s *Space) ReplicasOnFullDisks() (all []partition.Status) {
 	for _, d := range s.dirs {
-		if full := d.room.full.Load(); full || d.offlineErr() == nil && d.freeBytes.Load() < s.mirrorPauseThreshold() {
+		if full := d.room.full.Load(); full || s.diskLow(d) {
 			for _, r := range s.hosted.openReplicasIn(d) {
 				if full || r.p.Role().Mirror {
 					all = append(all, r.p.Status())

@@ -61,6 +61,9 @@ type Config struct {
 	// CheckFiles verifies a local replica's segment files when a follower calls CheckLeader. It is called only for replicas
 	// that have been given a role.
 	CheckFiles func(cluster.TopicPartition) error
+	// LowDirs returns the log directories that have no room for mirrors, without waiting for a disk. It is called only
+	// after a replica has been given a role.
+	LowDirs func() []cluster.DirectoryID
 
 	PartitionBytes int32         // replica.fetch.max.bytes
 	ResponseBytes  int32         // replica.fetch.response.max.bytes

@@ -237,6 +237,7 @@ func (f *fetcher) send() error {
 			addFetchPosition(&f.req, p.tp, p.positionToSend(), int32(p.maxBytes), p.acceptsBundleReferences())
 		}
 	}
+	setLowDirs(&f.req, f.m.cfg.LowDirs())
 	f.frame = f.formatter.AppendRequest(f.frame[:0], &f.req, f.req.SessionEpoch)
 	f.due, f.req.ForgottenTopics = slices.Delete(f.due, 0, sent), nil
 	_, err := f.link.conn.Write(f.frame)

@@ -81,6 +81,7 @@ func (w *world) start(id cluster.BrokerID, host, clusterID string) *broker {
 		},
 		PartitionBytes: 1 << 20, ResponseBytes: 10 << 20, Wait: 500 * time.Millisecond, Backoff: time.Second, SocketTimeout: 30 * time.Second, LagMax: 30 * time.Second,
 		Logger: slog.New(slog.NewTextHandler(&b.log, nil)), Registry: b.registry, LimitHit: func(string) {},
+		LowDirs: func() []cluster.DirectoryID { return nil },
 	}
 	if w.change != nil {
 		w.change(&cfg)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"sync"
+	"sync/atomic"
 
 	"strandline/broker/wire"
 	"strandline/internal/cluster"
@@ -25,6 +26,8 @@ type Manager struct {
 	tierSlots chan struct{}
 	proposals proposalQueue
 	replicas  sync.Map // cluster.TopicPartition to Partition
+	// lowDirs holds what the followers last reported. It is replaced under mu.
+	lowDirs atomic.Pointer[map[cluster.BrokerID][]cluster.DirectoryID]
 	// warnings is shared by the fetchers, because the loss of a zone fails a third of them on every broker.
 	warnings ratelimit.Log
 
@@ -184,6 +187,7 @@ func (m *Manager) accept(conn net.Conn, from peer.Identity) {
 		defer m.mu.Unlock()
 		if m.sessions[s.follower] == s {
 			delete(m.sessions, s.follower)
+			m.setLowDirsLocked(s.follower, nil) // it could not report that it has room again
 		}
 	})
 }

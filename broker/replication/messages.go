@@ -29,6 +29,9 @@ const (
 	tagReferences = 10_001
 	tagBoundaries = 10_002
 
+	// tagLowDirs is a tagged field of a request. It lists the follower's log directories that have no room for mirrors.
+	tagLowDirs = 10_003
+
 	codeNone int16 = 0
 )
 

@@ -422,3 +422,21 @@ func TestProposalsAreBatchedAndAlwaysAnswered(t *testing.T) {
 		require.ErrorIs(w, <-outcomes, request.ErrIneligibleReplica)
 	})
 }
+
+func TestTheLeaderKnowsAFollowersLowDisksWhileItIsConnected(t *testing.T) {
+	var low atomic.Pointer[[]cluster.DirectoryID]
+	low.Store(new([]cluster.DirectoryID))
+	simulate(t, func(c *Config) { c.LowDirs = func() []cluster.DirectoryID { return *low.Load() } }, func(w *world) {
+		leader, follower := w.pair(0, nil)
+		for _, dirs := range [][]cluster.DirectoryID{{{1}, {2}}, nil, {{2}}} {
+			low.Store(&dirs)
+			pass(time.Second)
+			require.Equal(w, dirs, w.one.LowDirsOfFollowers()[2], "an idle follower reports too")
+		}
+		leader.write(100)
+		require.True(w, leader.committed(), "a low disk still takes records")
+		follower.become(2, 1)
+		pass(time.Second)
+		require.Empty(w, w.one.LowDirsOfFollowers())
+	})
+}

@@ -124,6 +124,7 @@ func (s *session) applyRequest(frame []byte) (err error) {
 		}
 		s.sweepDue.Store(true)
 	}
+	s.takeLowDirs() // before the positions, which let a mirror append more
 	for i := range s.req.ForgottenTopics {
 		t := &s.req.ForgottenTopics[i]
 		for _, index := range t.Partitions {

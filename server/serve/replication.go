@@ -28,6 +28,7 @@ func (n *Node) startReplication(context.Context) error {
 			return cluster.NoBrokerEpoch
 		},
 		CheckFiles:     func(tp cluster.TopicPartition) error { return n.replicas.CheckFiles(tp) },
+		LowDirs:        func() []cluster.DirectoryID { return n.replicas.Space.LowDirs() },
 		PartitionBytes: b.ReplicaFetchBytes, ResponseBytes: b.ReplicaResponseBytes, Wait: b.ReplicaFetchWait,
 		Backoff: b.ReplicaFetchBackoff, SocketTimeout: b.ReplicaSocketTimeout, LagMax: b.ReplicaLagMax,
 		Logger: n.cfg.Logger, Throttles: n.throttles, Bundles: n.bundles, Traffic: n.traffic, Registry: n.registry, LimitHit: n.metrics.LimitHit,
