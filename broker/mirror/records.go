@@ -66,6 +66,16 @@ func (f Fetched) LacksOffsets() bool {
 	return false
 }
 
+// HasTransactions reports whether a batch belongs to a transaction.
+func (f Fetched) HasTransactions() bool {
+	for b := range f.Batches {
+		if b.IsTransactional() {
+			return true
+		}
+	}
+	return false
+}
+
 // MayLackMarker reports whether the source may have removed the marker of a transaction that is open at From. A marker
 // is a batch of its own, so it leaves a gap or an empty batch. If a batch of the transaction comes first, its marker
 // still exists, because compaction removes the marker last.

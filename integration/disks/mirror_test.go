@@ -52,7 +52,7 @@ func TestMirrorBacklogLargerThanTheDisks(t *testing.T) {
 	})
 	kit.AwaitMirrored(t, theirs, ours, "orders", mirrorcheck.Options{})
 	target.AwaitInSync("orders")
-	if brokers == 1 { // only leaders pause early, so a follower can reach its reserve
-		require.NotContains(t, target.Node(1).Log(), "log directory is full", "the mirror must leave room for clients")
+	for _, n := range target.Nodes {
+		require.NotContains(t, n.Log(), "log directory is full", "the mirror must leave room for clients")
 	}
 }

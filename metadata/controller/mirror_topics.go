@@ -110,6 +110,17 @@ func (c *Controller) stopMirrorTopic(r request.StopMirrorTopic) error {
 	return c.propose([]command.Record{topicConfigsChanged(t, command.ConfigChange{Key: config.MirrorStoppedKey, Value: reason})})
 }
 
+func (c *Controller) noteSourceLeaders(r request.NoteSourceLeaders) error {
+	if _, exists := c.img.Mirror(r.Mirror); !exists {
+		return nil
+	}
+	current := slices.DeleteFunc(slices.Clone(r.Partitions), func(noted request.PartitionSourceLeader) bool {
+		t, p, ok := c.img.Partition(noted.Partition)
+		return !ok || t.Mirror() != r.Mirror || p.LeaderEpoch != noted.LeaderEpoch
+	})
+	return c.propose(image.SourceLeaderRecords(r.Mirror, current))
+}
+
 func (c *Controller) promoteMirrorTopics(r request.PromoteMirrorTopics) error {
 	var records []command.Record
 	var names []string

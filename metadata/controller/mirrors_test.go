@@ -192,3 +192,22 @@ func TestNoLocalProducerIDLooksMirrored(t *testing.T) {
 	f.must(allocate)
 	require.ErrorContains(t, f.ask(allocate), "used up")
 }
+
+func TestOnlyTheLeaderNotesTheSourcesLeader(t *testing.T) {
+	f := mirroringFleet(t)
+	tp := cluster.TopicPartition{Topic: f.topic("t").ID}
+	epoch, source := f.topic("t").Partitions[0].LeaderEpoch, request.SourceLeader{Broker: 7, Epoch: 3, From: 10, End: 20, SinceMs: 5}
+	note := func(epoch cluster.LeaderEpoch) (request.SourceLeader, bool) {
+		f.must(request.NoteSourceLeaders{Mirror: "old", Partitions: []request.PartitionSourceLeader{{Partition: tp, LeaderEpoch: epoch, Source: source}}})
+		return f.img.SourceLeader("old", tp)
+	}
+	_, ok := note(epoch - 1)
+	require.False(t, ok, "a deposed leader")
+	stored, _ := note(epoch)
+	require.Equal(t, source, stored)
+	require.Equal(t, image.MirrorLevel, f.img.Level())
+
+	f.must(request.DeleteMirror{Name: "old"})
+	_, ok = note(epoch)
+	require.False(t, ok, "the notes end with their mirror")
+}

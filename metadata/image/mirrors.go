@@ -25,6 +25,7 @@ const (
 	mirrorsPseudoBroker        cluster.BrokerID = -13 // maps a mirror's name to its request.Mirror, as JSON
 	promotedTopicsPseudoBroker cluster.BrokerID = -14 // has a key MIRROR/TOPIC for each promoted topic
 	copiedACLsPseudoBroker     cluster.BrokerID = -15 // maps the hash of an ACL to the mirror that added it
+	sourceLeadersPseudoBroker  cluster.BrokerID = -16 // maps MIRROR/PARTITION to a request.SourceLeader, as JSON
 )
 
 // MirrorsUnsupportedReason says why there can be no mirror yet, or "".
@@ -65,9 +66,11 @@ func (i *Image) MirrorDeletionRecords(name string) []command.Record {
 		maps.DeleteFunc(kept, matches)
 		return pseudoBrokerConfigRecords(id, command.ChangesBetween(i.configs[id], kept))
 	}
+	hasPrefix := func(key, _ string) bool { return strings.HasPrefix(key, name+"/") }
 	return slices.Concat(
 		deletions(mirrorsPseudoBroker, func(key, _ string) bool { return key == name }),
-		deletions(promotedTopicsPseudoBroker, func(key, _ string) bool { return strings.HasPrefix(key, name+"/") }),
+		deletions(promotedTopicsPseudoBroker, hasPrefix),
+		deletions(sourceLeadersPseudoBroker, hasPrefix),
 		deletions(copiedACLsPseudoBroker, func(_, mirror string) bool { return mirror == name }))
 }
 
@@ -89,6 +92,27 @@ func PromotedTopicRecords(mirror string, topics []string) []command.Record {
 		changes = append(changes, command.ConfigChange{Key: mirror + "/" + topic})
 	}
 	return pseudoBrokerConfigRecords(promotedTopicsPseudoBroker, changes)
+}
+
+// SourceLeader returns what was last noted about the source's leader of a mirror partition.
+func (i *Image) SourceLeader(mirror string, tp cluster.TopicPartition) (leader request.SourceLeader, ok bool) {
+	text, ok := i.configs[sourceLeadersPseudoBroker][sourceLeaderKey(mirror, tp)]
+	ok = ok && json.Unmarshal([]byte(text), &leader) == nil
+	return leader, ok
+}
+
+// SourceLeaderRecords returns the records that set SourceLeader.
+func SourceLeaderRecords(mirror string, partitions []request.PartitionSourceLeader) []command.Record {
+	var changes []command.ConfigChange
+	for _, p := range partitions {
+		text, _ := json.Marshal(p.Source) // the type always encodes
+		changes = append(changes, command.ConfigChange{Key: sourceLeaderKey(mirror, p.Partition), Value: string(text)})
+	}
+	return pseudoBrokerConfigRecords(sourceLeadersPseudoBroker, changes)
+}
+
+func sourceLeaderKey(mirror string, tp cluster.TopicPartition) string {
+	return mirror + "/" + cluster.UUID(tp.Topic).String() + "/" + strconv.Itoa(int(tp.Partition))
 }
 
 // CopiedACLs returns the ACLs that a mirror has added.

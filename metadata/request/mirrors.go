@@ -61,6 +61,31 @@ type StopMirrorTopic struct {
 	Reason string
 }
 
+// SourceLeader says that one leader of a source partition has served all batches of the mirror partition from an offset on. It
+// stays true for as long as that leader keeps its epoch.
+type SourceLeader struct {
+	Broker, Epoch int32
+	From          cluster.Offset
+	// SinceMs is when the first of those batches was requested. End was then the source's high watermark.
+	SinceMs int64
+	End     cluster.Offset
+	Tiered  bool // the source's topic had remote.storage.enable
+}
+
+// NoteSourceLeaders replaces the SourceLeader of some mirror partitions. It skips a partition that is no longer the
+// mirror's, or has another leader epoch here. The answer is nil.
+type NoteSourceLeaders struct {
+	Mirror     string
+	Partitions []PartitionSourceLeader
+}
+
+// PartitionSourceLeader is the SourceLeader of a mirror partition, as its leader in this cluster has seen it.
+type PartitionSourceLeader struct {
+	Partition   cluster.TopicPartition
+	LeaderEpoch cluster.LeaderEpoch
+	Source      SourceLeader
+}
+
 // PromoteMirrorTopics turns mirror topics into ordinary topics, which the mirror never copies again. It also works if the mirror
 // does not exist. It skips topics that are ordinary already, so it can be repeated after ErrOutcomeUnknown. The answer is nil.
 type PromoteMirrorTopics struct {
@@ -82,5 +107,6 @@ func (AlterMirror) isRequest()         {}
 func (DeleteMirror) isRequest()        {}
 func (SyncMirrorTopics) isRequest()    {}
 func (StopMirrorTopic) isRequest()     {}
+func (NoteSourceLeaders) isRequest()   {}
 func (PromoteMirrorTopics) isRequest() {}
 func (CopyMirrorACLs) isRequest()      {}

@@ -31,6 +31,7 @@ var requestTypes = typesByName(
 	MarkRecovery{},
 	NoteDeletedGroup{},
 	NoteSchemaID{},
+	NoteSourceLeaders{},
 	PromoteMirrorTopics{},
 	PublishSegment{},
 	PublishSegments{},

@@ -35,7 +35,10 @@ func (n *Node) refuseAutoCreation(ctx context.Context, topics []string) map[stri
 func (n *Node) startMirrors(context.Context) error {
 	self := cluster.BrokerID(n.cfg.Broker.NodeID)
 	sources := n.mirrorSources
-	n.mirrorFetchers = fetcher.New(fetcher.Config{Self: self, Metadata: n.meta, Replicas: n.replicas, Sources: sources, Logger: n.cfg.Logger})
+	n.mirrorFetchers = fetcher.New(fetcher.Config{
+		Self: self, Metadata: n.meta, Replicas: n.replicas, LowDirsOfFollowers: n.replication.LowDirsOfFollowers,
+		Sources: sources, Logger: n.cfg.Logger,
+	})
 	n.mirrors = mirrorcoord.New(mirrorcoord.Config{
 		Self: self, Metadata: n.meta, Submit: tierCheckingSubmitter{n}.Submit, Mesh: n.mesh, Sources: sources,
 		CopyOffsets: groupcoord.NewOffsetMirror(n.groups, n.mesh, n.handler.CreateGroupsTopic).Copy,

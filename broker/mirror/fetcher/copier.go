@@ -9,8 +9,8 @@ import (
 
 	"strandline/broker/mirror"
 	"strandline/broker/partition"
-	"strandline/broker/storage/producerstate"
 	"strandline/internal/cluster"
+	"strandline/metadata/request"
 )
 
 // localTimeout bounds a call that may wait for the controller or the object store.
@@ -26,12 +26,14 @@ type copier struct {
 
 	// These belong to the goroutine that joins, and then to the fetchLoop.
 	leader      sourceLeader
-	last        *mirror.Fingerprint // of the last record; nil if it must be read again
-	failures    int                 // since the last progress
-	stalls      int                 // periodic checks in a row at which the source withheld records
-	behindSince time.Time           // since when the source's log ends below ours
-	lostFrom    *cluster.Offset     // the lowest such end that is not compared yet; nil if there is none
-	emptyAt     time.Time           // when the log was last empty, and so had no value that a tombstone could delete
+	last        *mirror.Fingerprint   // of the last record; nil if it must be read again
+	failures    int                   // since the last progress
+	stalls      int                   // periodic checks in a row at which the source withheld records
+	behindSince time.Time             // since when the source's log ends below ours
+	lostFrom    *cluster.Offset       // the lowest such end that is not compared yet; nil if there is none
+	emptyAt     time.Time             // when the log was last empty, and so had no value that a tombstone could delete
+	cleaner     mirror.SourceCleaner  // as described after the last fetch of a compacted topic
+	served      *request.SourceLeader // who served the log's newest transactions; nil if unknown
 
 	raisingLogStart atomic.Bool
 
@@ -98,7 +100,7 @@ func (c *copier) describe(s *mirror.PartitionState, now time.Time) {
 }
 
 // append stores fetched batches, and returns their size.
-func (c *copier) append(l *fetchLoop, a answer) (int, error) {
+func (c *copier) append(l *fetchLoop, a answer, asked time.Time) (int, error) {
 	if c.log.LogStartOffset() >= a.From {
 		c.emptyAt = time.Now()
 	}
@@ -111,6 +113,7 @@ func (c *copier) append(l *fetchLoop, a answer) (int, error) {
 	if err := c.ctx.Err(); err != nil {
 		return 0, err
 	}
+	c.noteSourceLeader(a, asked)
 	bytes, err := c.log.Append(a.Records)
 	c.last = nil
 	c.m.copiedBytes.Add(int64(bytes))
@@ -141,36 +144,7 @@ func (c *copier) checkRemovals(l *fetchLoop, a answer) error {
 			return stopf(remedyRaiseRetention, "partition %d was behind for more than %v, so the source may have removed tombstones before they were copied", c.id.Partition, window)
 		}
 	}
-	for _, txn := range c.log.OpenTxns() {
-		isProducer := func(id cluster.ProducerID) bool { return id|producerstate.MirroredBit == txn.ProducerID }
-		if txn.Last >= c.log.LogStartOffset() && a.MayLackMarker(isProducer) {
-			if err := c.checkMarkerExists(l, txn); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-// checkMarkerExists looks for a batch of an open transaction at the source. Compaction keeps the marker while any of
-// them exists, even an empty one. If an abort marker were missed, the producer's next commit would commit
-// the aborted records here.
-func (c *copier) checkMarkerExists(l *fetchLoop, txn producerstate.OpenTxn) error {
-	for _, offset := range []cluster.Offset{txn.Last, txn.First} {
-		a, err := l.fetchBatches(c, offset, oneBatch)
-		if err != nil || a.logStart > txn.Last { // our log start will pass the transaction too
-			return err
-		}
-		if len(a.Records) == 0 && a.logStart <= offset {
-			return errNoRecords
-		}
-		for b := range a.Batches {
-			if b.BaseOffset() <= offset && b.IsTransactional() {
-				return nil
-			}
-		}
-	}
-	return stopf(remedyRaiseRetention, "the source compacted the transaction at offset %d of partition %d before its marker was copied, so its outcome is unknown", txn.First, c.id.Partition)
+	return c.checkMarkers(l, a)
 }
 
 // followLogStart begins to raise the log start offset to the source's, if that is due (M6). It never empties the log

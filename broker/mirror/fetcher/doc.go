@@ -6,10 +6,11 @@
 // that leader's fetchLoop, which fetches for all its members in one fetch session. After any error, a member leaves the
 // loop and joins again. So the loop handles no errors, and a failing partition does not hold up the others.
 //
-// Owns: fetch sessions, the source's leaders, the rate limit, and each partition's lag. Nothing is stored.
+// Owns: fetch sessions, the source's leaders, the rate limit, and each partition's lag. It stores which leader
+// of the source has served a compacted partition's transactions.
 //
-// May not touch: files, and any metadata except the reason for which a topic has stopped.
+// May not touch: files, and any metadata except that leader and the reason for which a topic has stopped.
 //
-// Goroutines: one that follows the image; one for each mirror and each source broker; one for each partition while it
-// joins or raises its log start offset. Close ends them all.
+// Goroutines: one that follows the image; two for each mirror, and one for each source broker; one for each partition
+// while it joins or raises its log start offset. Close ends them all.
 package fetcher

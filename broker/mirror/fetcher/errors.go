@@ -9,6 +9,7 @@ import (
 	"strandline/broker/mirror/source"
 	"strandline/broker/partition"
 	"strandline/broker/storage/recordbatch"
+	"strandline/internal/cluster"
 )
 
 var (
@@ -18,6 +19,13 @@ var (
 	errNoRecords = errors.New("the source does not return the requested records yet")
 )
 
+// noRoomError says that a broker with an in-sync replica is short of disk space.
+type noRoomError struct{ broker cluster.BrokerID }
+
+func (e noRoomError) Error() string {
+	return fmt.Sprintf("broker %d has little disk space above disk.reserved.bytes; copying continues once uploads have made room, or you have", e.broker)
+}
+
 // stopError says why a topic can never continue (M5), and names the remedy.
 type stopError string
 
@@ -26,6 +34,9 @@ func (e stopError) Error() string { return string(e) }
 const (
 	remedyCopyAgain      = "delete the topic here to copy it again, or keep it with `strandline mirror failover --topic`"
 	remedyRaiseRetention = "raise delete.retention.ms at the source, then " + remedyCopyAgain
+	// Keeping the topic is no remedy here: it would lack all records after the transaction.
+	remedyPauseCompaction = "pause compaction at the source until the copy has caught up, with a min.compaction.lag.ms above the age of the " +
+		"topic's oldest record; then delete the topic here to copy it again"
 )
 
 func stopf(remedy, format string, args ...any) error {

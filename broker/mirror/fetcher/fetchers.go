@@ -29,8 +29,10 @@ type Config struct {
 	Replicas interface {
 		Get(cluster.TopicPartition) (*partition.Partition, error)
 	}
-	Sources *source.Pool
-	Logger  *slog.Logger
+	// LowDirsOfFollowers returns the log directories in which other brokers have no room for mirrors.
+	LowDirsOfFollowers func() map[cluster.BrokerID][]cluster.DirectoryID
+	Sources            *source.Pool
+	Logger             *slog.Logger
 }
 
 // Fetchers copies all mirror partitions that this broker leads. It is safe for concurrent use.
@@ -160,7 +162,24 @@ func (f *Fetchers) openLog(id cluster.TopicPartition) (leaderLog, error) {
 		return nil, err
 	}
 	w, err := p.MirrorWriter()
-	return replicaLog{w, p}, err
+	return replicaLog{w, p, f}, err
+}
+
+// checkFollowersHaveRoom returns a noRoomError if the disk of an in-sync follower is short of room.
+func (f *Fetchers) checkFollowersHaveRoom(id cluster.TopicPartition) error {
+	low := f.cfg.LowDirsOfFollowers()
+	if len(low) == 0 {
+		return nil
+	}
+	_, p, ok := f.cfg.Metadata.Image().Partition(id)
+	if !ok {
+		return nil
+	}
+	placement := mirror.Placement{Replicas: p.Replicas, ISR: p.ISR, Dirs: p.Dirs}
+	if broker, found := placement.InSyncReplicaWithoutRoom(low); found {
+		return noRoomError{broker}
+	}
+	return nil
 }
 
 func (f *Fetchers) topicState(id cluster.TopicID) (sourceID cluster.TopicID, syncedAt time.Time) {
@@ -170,8 +189,19 @@ func (f *Fetchers) topicState(id cluster.TopicID) (sourceID cluster.TopicID, syn
 	return sourceID, syncedAt
 }
 
-func (f *Fetchers) stopTopic(ctx context.Context, id cluster.TopicID, reason string) error {
-	_, err := f.cfg.Metadata.Submit(ctx, request.StopMirrorTopic{Topic: id, Reason: reason})
+func (f *Fetchers) sourceLeader(name string, id cluster.TopicPartition) (*request.SourceLeader, cluster.LeaderEpoch) {
+	img, epoch := f.cfg.Metadata.Image(), cluster.NoLeaderEpoch
+	if _, p, ok := img.Partition(id); ok && p.Leader == f.cfg.Self {
+		epoch = p.LeaderEpoch
+	}
+	if leader, ok := img.SourceLeader(name, id); ok {
+		return &leader, epoch
+	}
+	return nil, epoch
+}
+
+func (f *Fetchers) submit(ctx context.Context, req request.Request) error {
+	_, err := f.cfg.Metadata.Submit(ctx, req)
 	return err
 }
 

@@ -24,6 +24,7 @@ import (
 	"strandline/internal/chans"
 	"strandline/internal/cluster"
 	"strandline/metadata/config"
+	"strandline/metadata/request"
 )
 
 // batches is a log in memory.
@@ -106,13 +107,15 @@ type world struct {
 	configsError     int16
 	described        int // count of topics in DescribeConfigs requests
 
-	ours       [2]batches
-	notReady   [2]error
-	leadership int
-	settings   config.Topic
-	sourceID   cluster.TopicID
-	syncedAt   time.Time
-	stopped    string
+	ours         [2]batches
+	notReady     [2]error
+	leadership   int
+	settings     config.Topic
+	sourceID     cluster.TopicID
+	syncedAt     time.Time
+	stopped      string
+	served       [2]*request.SourceLeader // as stored in the metadata
+	refusesNotes bool
 }
 
 type sessionEntry struct {
@@ -181,7 +184,7 @@ func (w *world) requireStops(reason string) {
 	before := w.ours[0]
 	w.pass(40 * time.Second)
 	require.Contains(w.t, w.stopped, reason)
-	require.Contains(w.t, w.stopped, remedyCopyAgain)
+	require.Contains(w.t, w.stopped, "delete the topic here to copy it again")
 	require.Equal(w.t, before, w.ours[0])
 	require.False(w.t, w.state().Compared)
 }
@@ -200,10 +203,25 @@ func (w *world) topicState(cluster.TopicID) (cluster.TopicID, time.Time) {
 	return w.sourceID, w.syncedAt
 }
 
-func (w *world) stopTopic(_ context.Context, _ cluster.TopicID, reason string) error {
+func (w *world) sourceLeader(_ string, id cluster.TopicPartition) (*request.SourceLeader, cluster.LeaderEpoch) {
 	defer w.lock()()
-	w.stopped = reason
-	w.assign(0)
+	return w.served[id.Partition], 0
+}
+
+func (w *world) submit(_ context.Context, req request.Request) error {
+	defer w.lock()()
+	switch req := req.(type) {
+	case request.StopMirrorTopic:
+		w.stopped = req.Reason
+		w.assign(0)
+	case request.NoteSourceLeaders:
+		if w.refusesNotes {
+			return request.ErrInvalidRequest
+		}
+		for _, p := range req.Partitions {
+			w.served[p.Partition.Partition] = &p.Source
+		}
+	}
 	return nil
 }
 

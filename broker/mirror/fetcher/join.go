@@ -11,6 +11,7 @@ import (
 	"strandline/internal/backoff"
 	"strandline/internal/chans"
 	"strandline/internal/cluster"
+	"strandline/metadata/request"
 )
 
 const (
@@ -62,7 +63,7 @@ func (c *copier) stopTopic(reason string) {
 	c.m.logger.Error("a mirror topic has stopped", "topic", c.topic, "reason", reason)
 	for {
 		ctx, cancel := context.WithTimeout(c.ctx, localTimeout)
-		err := c.m.host.stopTopic(ctx, c.id.Topic, reason)
+		err := c.m.host.submit(ctx, request.StopMirrorTopic{Topic: c.id.Topic, Reason: reason})
 		cancel()
 		if err == nil || !chans.Sleep(c.ctx, time.Second) {
 			return
@@ -125,6 +126,7 @@ func (c *copier) openLog() error {
 	if err != nil {
 		return err
 	}
+	served, _ := c.m.host.sourceLeader(c.m.name, c.id)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.log = log
@@ -132,6 +134,7 @@ func (c *copier) openLog() error {
 	c.progress = mirror.Progress{}
 	c.began = time.Now()
 	c.emptyAt = time.Time{}
+	c.served = served
 	if c.keepsTombstonesBriefly() { // an earlier leader may have passed a gap without comparing
 		c.fullComparisonAt = log.LogEndOffset()
 	}

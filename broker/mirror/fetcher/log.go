@@ -1,7 +1,9 @@
 package fetcher
 
 import (
+	"cmp"
 	"context"
+	"errors"
 
 	"strandline/broker/partition"
 	"strandline/broker/storage/producerstate"
@@ -32,6 +34,19 @@ type leaderLog interface {
 type replicaLog struct {
 	*partition.MirrorWriter
 	*partition.Partition
+	fetchers *Fetchers
+}
+
+// Ready adds the followers' disks to what the leader knows itself. A full follower comes before a backlog, which it causes.
+func (l replicaLog) Ready() error {
+	err := l.MirrorWriter.Ready()
+	switch {
+	case errors.Is(err, partition.ErrDiskFull):
+		return noRoomError{l.fetchers.cfg.Self}
+	case err != nil && !errors.Is(err, partition.ErrMirrorBacklog):
+		return err
+	}
+	return cmp.Or(l.fetchers.checkFollowersHaveRoom(l.TopicPartition()), err)
 }
 
 func (l replicaLog) Append(records []byte) (int, error) { return l.MirrorWriter.Append(records) }

@@ -199,7 +199,7 @@ func (l *fetchLoop) storeResponse(resp *kmsg.FetchResponse, asked time.Time) (by
 			}
 		}
 	}
-	n, err := l.storeCompacted(compacted, asked)
+	n, err := l.storeCompacted(compacted, resp.Version, asked)
 	return bytes + n, err
 }
 
@@ -222,7 +222,7 @@ func (l *fetchLoop) store(c *copier, p *kmsg.FetchResponseTopicPartition, asked 
 		return 0, nil
 	}
 	if c.log.Ready() == nil {
-		bytes, err = c.append(l, a)
+		bytes, err = c.append(l, a, asked)
 	}
 	if c.log.Ready() == nil {
 		l.session.put(c)

@@ -15,6 +15,7 @@ import (
 	"strandline/internal/chans"
 	"strandline/internal/cluster"
 	"strandline/internal/ratelimit"
+	"strandline/metadata/request"
 )
 
 const (
@@ -35,7 +36,9 @@ type host interface {
 	openLog(id cluster.TopicPartition) (leaderLog, error)
 	// topicState returns mirror.source.id and mirror.synced.ms.
 	topicState(id cluster.TopicID) (sourceID cluster.TopicID, syncedAt time.Time)
-	stopTopic(ctx context.Context, id cluster.TopicID, reason string) error
+	// sourceLeader returns the stored source leader or nil, and the partition's leader epoch in this cluster.
+	sourceLeader(mirror string, id cluster.TopicPartition) (*request.SourceLeader, cluster.LeaderEpoch)
+	submit(ctx context.Context, req request.Request) error
 }
 
 // mirrorFetcher holds what the partitions of one mirror share on this broker.
@@ -58,6 +61,7 @@ type mirrorFetcher struct {
 
 	leaders      atomic.Pointer[leaderTable]
 	needsLeaders chan struct{}
+	leaderNotes  leaderNotes
 
 	mu      sync.Mutex
 	copiers map[cluster.TopicPartition]*copier
@@ -69,11 +73,13 @@ func newMirrorFetcher(ctx context.Context, wg *sync.WaitGroup, name string, h ho
 		name: name, host: h, logger: logger.With("mirror", name), wg: wg, needsLeaders: make(chan struct{}, 1),
 		localReads: semaphore.NewWeighted(maxJoining), remoteReads: semaphore.NewWeighted(maxJoining),
 		comparisons: semaphore.NewWeighted(maxComparisons),
+		leaderNotes: leaderNotes{added: make(chan struct{}, 1), pending: map[cluster.TopicPartition]leaderNote{}},
 		copiers:     map[cluster.TopicPartition]*copier{}, loops: map[loopKey]*fetchLoop{},
 	}
 	m.ctx, m.cancel = context.WithCancel(ctx)
 	m.leaders.Store(&leaderTable{replaced: make(chan struct{})})
 	wg.Go(m.refreshLeaders)
+	wg.Go(m.storeLeaderNotes)
 	return m
 }
 
