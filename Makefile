@@ -137,6 +137,7 @@ test-nightly: tools tools-deploy ## the tests that .ci/run leaves out, and the r
 	$(MAKE) -k -j1 -o tools -o tools-deploy nightly-tests nightly-seeds nightly-loops nightly-race
 
 nightly-tests: tools tools-deploy ## only the tests that .ci/run leaves out
+	./integration/tools.sh msk-iam
 	STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) run ./integration/testrun nightly
 
 nightly-seeds: tools ## only the randomised tests, with the seeds from SEED on

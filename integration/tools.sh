@@ -18,6 +18,7 @@
 #   pyiceberg and DuckDB               pip, into ~/.cache/strandline
 #   Iceberg's REST server              Maven, only with the argument iceberg-rest
 #   Spark with Iceberg's Java runtime  pip and Maven, only with the argument spark
+#   Java's IAM login for Amazon MSK    Maven, only with the argument msk-iam
 #   Prometheus and promtool            from Debian's package, unpacked there and
 #                                      not installed: it would start a service
 # Clients of Go are pinned by go.mod. What cannot be fetched is said and left
@@ -29,6 +30,7 @@ kafka_version=4.4.0
 connect_version=4.3.0
 kafka_2_version=2.8.2
 avro_version=1.12.2
+msk_iam_version=2.3.6
 lint_version=2.12.2
 deadcode_version=v0.44.0
 conda_packages="golangci-lint=$lint_version minio-server=2025.01.20.14.49.07 seaweedfs=4.18 garage=2.2.0"
@@ -149,12 +151,14 @@ kafka_connect() {
 }
 kafka_2() { maven_jars kafka_2.13 "$kafka_2_version"; }
 avro() { maven_jars avro "$avro_version" org.apache.avro; }
+msk_iam() { maven_jars aws-msk-iam-auth "$msk_iam_version" software.amazon.msk; }
 prometheus() { apt-get download -q prometheus && dpkg-deb -x prometheus_*.deb . && rm prometheus_*.deb && usr/bin/promtool --version; }
 
 once python-clients "$python_clients" python_venv
 once table-readers "$table_readers" readers_venv
 [[ " $* " != *" iceberg-rest "* ]] || once iceberg-rest "$iceberg_jars" iceberg_rest
 [[ " $* " != *" spark "* ]] || once spark "$spark_package $spark_iceberg" spark
+[[ " $* " != *" msk-iam "* ]] || once msk-iam "$msk_iam_version" msk_iam
 once node-clients "$node_clients" node_modules
 once azurite "$azurite_version" azurite
 once kafka-streams "$kafka_version" kafka_streams

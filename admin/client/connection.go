@@ -152,6 +152,9 @@ func (conn *Connection) handleDialError(ctx context.Context, address string, err
 	if c.security.Dial == nil { // a Dialer's connections have no security settings
 		refused = c.security.Diagnose(ctx, address, err)
 	}
+	if refused != nil && refused.Temporary {
+		return clientauth.DialError(address, refused)
+	}
 	if refused != nil {
 		if all := c.brokers.recordSecurityFailure(address, refused, c.Seeds); all || refused.Everywhere {
 			conn.Abort(&ExplainedError{Err: refused})

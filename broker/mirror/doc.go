@@ -23,5 +23,5 @@
 //   - M8 The leader of an ordinary topic ends all open mirrored transactions before it serves.
 //   - M9 Nothing is written to the source. A failed or partial listing removes nothing here.
 //   - M10 Credentials appear in no response, log, request path or object. Brokers open no file and expand no
-//     placeholder for a mirror.
+//     placeholder for a mirror. They lend it their AWS identity only for the hosts and roles that their keys list.
 package mirror

@@ -32,10 +32,12 @@ func NewSelection(topics, exclude, groups string) (Selection, error) {
 	return Selection{compiled[0], compiled[1], compiled[2], topics, groups}, nil
 }
 
+// unflaggedInternalTopics are those of Kafka's tiered storage and of Amazon MSK's health checks. No operator can stop their writers for a promotion.
+var unflaggedInternalTopics = []string{"__remote_log_metadata", "__amazon_msk_canary", "__amazon_msk_canary_state"}
+
 // Topic reports whether a topic is selected. Internal topics never are.
 func (s Selection) Topic(name string) bool {
-	// Kafka does not flag the topic of its tiered storage as internal.
-	internal := cluster.IsInternalTopic(name) || name == "__remote_log_metadata"
+	internal := cluster.IsInternalTopic(name) || slices.Contains(unflaggedInternalTopics, name)
 	return !internal && s.topics.MatchString(name) && !s.exclude.MatchString(name)
 }
 

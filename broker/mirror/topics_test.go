@@ -12,7 +12,7 @@ import (
 func TestPatternsMatchWholeNames(t *testing.T) {
 	s, err := NewSelection("a|b.*|_.*", "bad", "")
 	require.NoError(t, err)
-	for name, want := range map[string]bool{"a": true, "ab": false, "bad": false, "badge": true, "_schemas": true, "__consumer_offsets": false, cluster.SchemasTopic: false} {
+	for name, want := range map[string]bool{"a": true, "ab": false, "bad": false, "badge": true, "_schemas": true, "__consumer_offsets": false, "__amazon_msk_canary": false, cluster.SchemasTopic: false} {
 		require.Equal(t, want, s.Topic(name), name)
 	}
 	require.True(t, s.Group("any\ngroup"))

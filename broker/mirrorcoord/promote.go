@@ -165,7 +165,7 @@ func (w *worker) observe(ctx context.Context, req PromotionRequest) (o mirror.Ob
 	o.Source, o.Groups = r.listed, r.groups
 	o.States, _ = w.states(ctx, req.Mirror) // a silent leader's partitions become obstacles
 	p = req.plan(img, o, mirror.GroupStatuses(o.Groups, o.Includes))
-	p.Notes = slices.Concat(p.Notes, r.patternNotes, r.aclNotes)
+	p.Notes = slices.Concat(p.Notes, r.patternNotes, r.aclNotes, iamNotes(r.settings))
 	p.Obstacles = slices.DeleteFunc(slices.Clone(r.problems), func(f finding.Finding) bool { return len(f.Topics) > 0 && !req.includes(f.Topics[0]) })
 	if r.listed != nil {
 		o.Ends = r.source.ends(ctx, o.Topics)

@@ -9,12 +9,22 @@ import (
 
 	"strandline/broker/mirror"
 	"strandline/broker/mirror/source"
+	"strandline/internal/finding"
 	"strandline/metadata/request"
 )
 
 // SourceOf returns the settings with which brokers connect to a mirror's source.
 func SourceOf(m request.Mirror) source.Settings {
 	return source.Settings{Bootstrap: m.Source, Properties: m.Properties, ClusterID: m.SourceClusterID}
+}
+
+// iamNotes warns that copying ACLs leaves out the rights of the source's IAM clients.
+func iamNotes(m request.Mirror) []finding.Finding {
+	if !m.ACLs || !SourceOf(m).UsesIAM() {
+		return nil
+	}
+	return []finding.Finding{mirror.Finding("iam-policies-are-not-copied",
+		"IAM policies are not ACLs, so --acls does not copy them; give each application that uses IAM a login here, and its rights with `strandline acl grant`")}
 }
 
 // Create logs in at the source, and then creates a mirror.

@@ -37,7 +37,7 @@ func (c *Coordinator) Status(ctx context.Context, name, topic string) ([]mirror.
 			r := c.lastRound(ctx, s.Name)
 			s.Groups = append(s.Groups, r.Groups...)
 			s.Problems = r.Problems
-			s.Notes = slices.Clone(r.Notes)
+			s.Notes = slices.Concat(r.Notes, s.Notes)
 			s.CheckedAt = r.CheckedAt
 			statuses[i] = s
 		}
@@ -98,6 +98,7 @@ func describeMirror(img *image.Image, name string) mirror.Status {
 		s.SourceClusterID = m.SourceClusterID
 		s.Promoted = img.PromotedTopics(name)
 		s.CopiedACLs = len(img.CopiedACLs(name))
+		s.Notes = iamNotes(m)
 	}
 	return s
 }

@@ -98,6 +98,8 @@ Client commands read these keys from --command-config, in UTF-8 or UTF-16:
   OAuth    sasl.oauthbearer.token.endpoint.url, with clientId, clientSecret and scope
            in sasl.jaas.config, or sasl.oauthbearer.client.credentials.*, or
            librdkafka's sasl.oauthbearer.{client.id,client.secret,scope}
+  MSK      sasl.mechanism=AWS_MSK_IAM, with the options of IAMLoginModule in
+           sasl.jaas.config, such as awsProfileName or awsRoleArn
 
 Stores are PEM, PKCS12 or JKS files, and serve for an https admin listener too.
 Without a CA, the system's CAs count. The broker's certificate is always verified;

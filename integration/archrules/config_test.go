@@ -66,6 +66,9 @@ var usedWhileParsing = map[string]string{
 	"mirror.stopped":   "image.Topic reads it",
 	"mirror.synced.ms": "image.Topic reads it",
 
+	"mirror.iam.allowed.hosts": "config.MirrorIAM.AllowsHost reads it",
+	"mirror.iam.allowed.roles": "config.MirrorIAM.AllowsRole reads it",
+
 	"quota.window.num":                     "broker/quota reads it from a config.QuotaWindow",
 	"quota.window.size.seconds":            "broker/quota reads it from a config.QuotaWindow",
 	"controller.quota.window.num":          "broker/quota reads it from a config.QuotaWindow",

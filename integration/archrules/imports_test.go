@@ -87,7 +87,8 @@ var table = map[string][]string{
 	"broker/mirrorcoord":           {"broker/mirror", "broker/mirror/source", "broker/group", "broker/groupcoord", "metadata/image", "metadata/request", "internal/peer"},
 	"broker/txncoord":              {"broker/quota", "metadata/image", "broker/coordruntime", "broker/partition", "broker/txn", "broker/txnroute"},
 	"broker/security/initialusers": {"metadata/image", "metadata/request"},
-	"broker/security/clientauth":   {"broker/security/sasl", "internal/keystore"},
+	"broker/security/clientauth":   {"broker/security/mskiam", "broker/security/sasl", "internal/keystore"},
+	"broker/security/mskiam":       {},
 	"broker/mirror/fetcher":        {"broker/mirror", "broker/mirror/source", "broker/partition", "broker/storage/producerstate", "broker/storage/recordbatch", "internal/ratelimit", "metadata/image", "metadata/request", "metadata/watch"},
 	"broker/mirror":                {"broker/storage/producerstate", "broker/storage/recordbatch"},
 	"broker/mirror/source":         {"broker/security/clientauth", "broker/wire"},
@@ -376,6 +377,9 @@ func TestEnginesStayBehindTheirPort(t *testing.T) {
 			for module, owner := range engines {
 				if owner == "schema/format" && f.pkg == "table/columns" {
 					continue // it walks the parsed forms of schemas
+				}
+				if module == "github.com/aws/" && f.pkg == "broker/security/mskiam" {
+					continue // it takes credentials from the SDK
 				}
 				if strings.HasPrefix(i, module) && f.pkg != owner && !strings.HasPrefix(f.pkg, owner+"/") {
 					t.Errorf("%s/%s imports %s: only %s may", f.pkg, f.name, i, owner)

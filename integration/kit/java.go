@@ -124,6 +124,15 @@ func AvroJars(t testing.TB) []string {
 	return jarsOf(t, "avro")
 }
 
+// MSKIAMJars returns AWS's library aws-msk-iam-auth, for JavaClass.
+func MSKIAMJars(t testing.TB) []string {
+	t.Helper()
+	if _, err := os.Stat(filepath.Join(toolFolder("msk-iam"), ".complete")); err != nil {
+		MissingFrom(t, "aws-msk-iam-auth", "nightly-tests")
+	}
+	return jarsOf(t, "msk-iam")
+}
+
 func jarsOf(t testing.TB, tool string) []string {
 	t.Helper()
 	jars, err := filepath.Glob(filepath.Join(installed(t, tool, ""), "*.jar"))

@@ -18,7 +18,7 @@ func (n *Node) openMirrorSources(context.Context) error {
 			m, ok := n.meta.Image().Mirror(name)
 			return mirrorcoord.SourceOf(m), ok
 		},
-		OwnClusterID: n.meta.ClusterID, Dial: n.cfg.Network.Dial,
+		OwnClusterID: n.meta.ClusterID, IAM: n.cfg.Broker.MirrorIAM, Dial: n.cfg.Network.Dial,
 	})
 	n.onClose("mirror sources", func(context.Context) error {
 		n.mirrorSources.Close()

@@ -52,13 +52,11 @@ func (p *Pool) newConnector(s Settings) (connector, error) {
 		}
 		c.seeds = append(c.seeds, address)
 	}
-	err := clientauth.CheckInline(s.Properties)
-	if err == nil {
-		c.auth, err = clientauth.Parse(s.Properties)
-	}
+	auth, err := clientauth.ParseForMirror(s.Properties, p.cfg.IAM)
 	if err != nil {
 		return c, fmt.Errorf("--source-config: %w", err)
 	}
+	c.auth = auth
 	c.auth.Dial = p.cfg.Dial
 	c.auth.ClientID = clientID
 	c.auth.Name = "the mirror"

@@ -9,6 +9,7 @@
 //   - Only requests that read are sent (M9).
 //   - A response is bounded in bytes and array elements before it is decoded. Callers check its values.
 //   - Settings that name a file are refused, and errors contain no secrets (M10).
+//   - With AWS_MSK_IAM, every connection needs a host that this broker's Config.IAM allows (M10).
 //
 // Goroutines: those of each client, until Prune or Close; one for each address during Check.
 package source

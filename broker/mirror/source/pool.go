@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"strandline/broker/security/clientauth"
+	"strandline/metadata/config"
 )
 
 // responseTimeout is Kafka's default request.timeout.ms.
@@ -31,11 +32,15 @@ func (s Settings) equal(other Settings) bool {
 	return s.ClusterID == other.ClusterID && slices.Equal(s.Bootstrap, other.Bootstrap) && maps.Equal(s.Properties, other.Properties)
 }
 
+// UsesIAM reports whether the login is that of Amazon MSK's IAM.
+func (s Settings) UsesIAM() bool { return clientauth.UsesIAM(s.Properties) }
+
 // Config configures a Pool.
 type Config struct {
 	// Lookup returns a mirror's current settings.
 	Lookup       func(mirror string) (Settings, bool)
 	OwnClusterID func() string
+	IAM          config.MirrorIAM
 	// Dial opens a socket. nil means TCP.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 }

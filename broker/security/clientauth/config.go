@@ -13,6 +13,7 @@ import (
 
 	franzsasl "github.com/twmb/franz-go/pkg/sasl"
 
+	"strandline/broker/security/mskiam"
 	"strandline/broker/security/sasl"
 	"strandline/internal/jaas"
 	"strandline/internal/keystore"
@@ -50,7 +51,7 @@ var Keys = slices.Concat(strings.Fields(`
 	security.protocol enable.ssl.certificate.verification ssl.cipher.suites ssl.enabled.protocols
 	ssl.endpoint.identification.algorithm ssl.key.password ssl.keystore.location ssl.keystore.password ssl.keystore.type
 	ssl.protocol ssl.truststore.password ssl.truststore.type sasl.jaas.config sasl.login.callback.handler.class
-	sasl.oauthbearer.method sasl.oauthbearer.token.endpoint.url`),
+	sasl.client.callback.handler.class sasl.oauthbearer.method sasl.oauthbearer.token.endpoint.url`),
 	slices.Collect(maps.Keys(librdkafkaNames)), slices.Collect(maps.Values(librdkafkaNames)),
 	slices.Collect(maps.Keys(librdkafkaFiles)), slices.Collect(maps.Keys(jaasOptions)))
 
@@ -82,7 +83,18 @@ func securityProtocolName(tls, usesSASL bool) string {
 func (s Config) Protocol() string { return securityProtocolName(s.TLS, s.Mechanism != nil) }
 
 // Parse parses TLS and SASL settings, given by their Java or librdkafka names. Its errors contain no secrets.
-func Parse(given map[string]string) (s Config, err error) {
+func Parse(given map[string]string) (Config, error) { return parse(given, nil) }
+
+// ParseForMirror is Parse for settings that a broker got over the network. Their sender must not borrow the broker's
+// identity, so they may name no file, and AWS_MSK_IAM works only as far as iam allows.
+func ParseForMirror(given map[string]string, iam config.MirrorIAM) (Config, error) {
+	if err := CheckInline(given); err != nil {
+		return Config{}, err
+	}
+	return parse(given, &iam)
+}
+
+func parse(given map[string]string, iam *config.MirrorIAM) (s Config, err error) {
 	values, err := ToJavaKeyNames(given)
 	if err != nil {
 		return s, err
@@ -99,7 +111,7 @@ func Parse(given map[string]string) (s Config, err error) {
 		}
 	}
 	if strings.HasPrefix(protocol, "SASL") {
-		s.Mechanism, err = readSASLMechanism(values)
+		s.Mechanism, err = readSASLMechanism(values, iam)
 	}
 	return s, err
 }
@@ -154,19 +166,55 @@ func openKeyStore(values map[string]string) (*keystore.Store, error) {
 	return keystore.Open(settings)
 }
 
-func readSASLMechanism(values map[string]string) (franzsasl.Mechanism, error) {
+// mechanisms are the values of sasl.mechanism.
+var mechanisms = append(slices.Clone(config.SASLMechanisms), mskiam.Mechanism)
+
+func readSASLMechanism(values map[string]string, iam *config.MirrorIAM) (franzsasl.Mechanism, error) {
 	mechanism := strings.ToUpper(values["sasl.mechanism"])
 	if mechanism == "" {
-		return nil, errors.New("sasl.mechanism is missing; want PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER. Kafka's default, GSSAPI, is not supported")
+		return nil, fmt.Errorf("sasl.mechanism is missing; want one of %s. Kafka's default, GSSAPI, is not supported", strings.Join(mechanisms, ", "))
 	}
-	if class := values["sasl.login.callback.handler.class"]; class != "" && !strings.HasSuffix(class, ".OAuthBearerLoginCallbackHandler") {
-		return nil, fmt.Errorf("sasl.login.callback.handler.class=%s: this program cannot run Java classes", textfile.QuoteUnprintable(class))
+	if !slices.Contains(mechanisms, mechanism) {
+		return nil, fmt.Errorf("the SASL mechanism %s is not supported: use one of %s", textfile.QuoteUnprintable(mechanism), strings.Join(mechanisms, ", "))
+	}
+	if err := checkCallbackHandlers(values, mechanism); err != nil {
+		return nil, err
 	}
 	module, err := LoginModule(values)
 	if err != nil {
 		return nil, err
 	}
-	return sasl.Client(mechanism, module, values[TokenURLKey])
+	if mechanism != mskiam.Mechanism {
+		return sasl.Client(mechanism, module, values[TokenURLKey])
+	}
+	login, err := mskiam.New(module, iam)
+	if err != nil {
+		return nil, fmt.Errorf("sasl.jaas.config: %w", err)
+	}
+	return login, nil
+}
+
+// checkCallbackHandlers accepts only the Java classes whose work is built in.
+func checkCallbackHandlers(values map[string]string, mechanism string) error {
+	const loginKey, clientKey = "sasl.login.callback.handler.class", "sasl.client.callback.handler.class"
+	for _, key := range []string{loginKey, clientKey} {
+		switch class := values[key]; {
+		case class == "":
+		case key == loginKey && strings.HasSuffix(class, ".OAuthBearerLoginCallbackHandler"):
+		case key == clientKey && strings.HasSuffix(class, ".IAMClientCallbackHandler") && mechanism == mskiam.Mechanism:
+		case strings.HasPrefix(class, "software.amazon.msk.auth.iam."):
+			return fmt.Errorf("%s=%s: for MSK's IAM, set sasl.mechanism=%s, name IAMLoginModule in sasl.jaas.config, and remove the callback handlers",
+				key, textfile.QuoteUnprintable(class), mskiam.Mechanism)
+		default:
+			return fmt.Errorf("%s=%s: this program cannot run Java classes", key, textfile.QuoteUnprintable(class))
+		}
+	}
+	return nil
+}
+
+// UsesIAM reports whether settings log in with AWS_MSK_IAM.
+func UsesIAM(given map[string]string) bool {
+	return strings.EqualFold(cmp.Or(given["sasl.mechanism"], given["sasl.mechanisms"]), mskiam.Mechanism)
 }
 
 // TokenURLKey names the endpoint that issues OAUTHBEARER tokens.

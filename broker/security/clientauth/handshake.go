@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"strandline/broker/security/mskiam"
 	"strandline/internal/keystore"
 	"strandline/internal/textfile"
 )
@@ -31,11 +32,12 @@ var (
 	errOtherProtocol = errors.New("the answer is in another protocol")
 )
 
-// RefusedError is a failure of TLS or of the login. Trying the same broker again cannot help.
+// RefusedError is a failure of TLS or of the login. Unless it is Temporary, trying the same broker again cannot help.
 type RefusedError struct {
 	error
 	code       *kerr.Error // nil if the broker sent none
 	Everywhere bool        // every broker would fail in the same way, as with a wrong password
+	Temporary  bool        // the settings may be right, as when the renewal of credentials fails
 }
 
 func (r *RefusedError) Error() string {
@@ -55,6 +57,9 @@ func (r *RefusedError) Unwrap() error {
 // Connect connects, logs in and asks which cluster the broker belongs to. The connection
 // that it returns is ready for the client library.
 func (s Config) Connect(ctx context.Context, address string) (net.Conn, *kmsg.MetadataResponse, error) {
+	if err := s.prepareIAM(ctx, address); err != nil {
+		return nil, nil, err
+	}
 	// Every broker since Kafka 0.11 supports version 4.
 	req, meta := &kmsg.MetadataRequest{Version: 4, Topics: []kmsg.MetadataRequestTopic{}}, &kmsg.MetadataResponse{}
 	socket, err := s.dialAndRun(ctx, address, func(socket net.Conn) error {
@@ -70,6 +75,19 @@ func (s Config) Connect(ctx context.Context, address string) (net.Conn, *kmsg.Me
 	_ = socket.Close()
 	socket, err = s.Open(ctx, address)
 	return socket, meta, err
+}
+
+// prepareIAM signs a login before there is a socket. So a mirror never dials a host that is not allowed,
+// and a wait for AWS's credentials is not blamed on the broker.
+func (s Config) prepareIAM(ctx context.Context, address string) error {
+	login, ok := s.Mechanism.(*mskiam.Login)
+	if !ok {
+		return nil
+	}
+	if _, _, err := login.Authenticate(ctx, address); err != nil {
+		return &RefusedError{error: err, Everywhere: true, Temporary: errors.As(err, new(mskiam.TemporaryError))}
+	}
+	return nil
 }
 
 // dialAndRun connects to address, calls talk, and returns the open connection. It fails if ctx ends first.
@@ -109,22 +127,14 @@ func (s Config) login(ctx context.Context, socket net.Conn, address string) erro
 		return s.wrongProtocolError(address, s.TLS, nil)
 	}
 	session, token, err := s.Mechanism.Authenticate(ctx, address)
-	// With PLAIN and OAUTHBEARER, the last word of the first message is secret.
-	words := strings.FieldsFunc(string(token), func(r rune) bool { return r <= ' ' })
-	failed := func(cause error) error {
-		reason := cause.Error()
-		if len(words) > 0 && strings.Contains(reason, words[len(words)-1]) {
-			reason = "the broker refused it"
-		}
-		return &RefusedError{Everywhere: true, code: kerr.SaslAuthenticationFailed, error: fmt.Errorf("the %s login at %s failed: %.500s; check the credentials in %s", name, address, reason, s.Flag)}
-	}
+	first := token
 	for done := false; err == nil && (!done || len(token) > 0); {
 		var answer kmsg.SASLAuthenticateResponse
 		if err := s.roundTrip(socket, &kmsg.SASLAuthenticateRequest{SASLAuthBytes: token}, &answer); err != nil {
 			return err
 		}
 		if answer.ErrorCode != 0 {
-			return failed(errors.New(*cmp.Or(answer.ErrorMessage, new("the broker gave no reason"))))
+			return s.loginError(address, first, errors.New(*cmp.Or(answer.ErrorMessage, new("the broker gave no reason"))))
 		}
 		if done {
 			break
@@ -132,9 +142,32 @@ func (s Config) login(ctx context.Context, socket net.Conn, address string) erro
 		done, token, err = session.Challenge(answer.SASLAuthBytes)
 	}
 	if err != nil {
-		return failed(err)
+		return s.loginError(address, first, err)
 	}
 	return nil
+}
+
+// loginError words the failure of a login that began with the given message.
+func (s Config) loginError(address string, message []byte, cause error) *RefusedError {
+	refused := &RefusedError{Everywhere: true, code: kerr.SaslAuthenticationFailed}
+	name, reason := s.Mechanism.Name(), cause.Error()
+	remedy := "check the credentials in " + s.Flag
+	// With PLAIN and OAUTHBEARER, the last word of the first message is secret.
+	words := strings.FieldsFunc(string(message), func(r rune) bool { return r <= ' ' })
+	secrets := words[max(len(words)-1, 0):]
+	if name == mskiam.Mechanism {
+		secrets = mskiam.Secrets(message)
+		remedy = "check that the AWS credentials are current, and that their IAM policy allows kafka-cluster:Connect"
+		refused.Temporary = mskiam.IsThrottled(reason) || errors.As(cause, new(mskiam.TemporaryError))
+	}
+	if refused.Temporary {
+		remedy = "try again"
+	}
+	if slices.ContainsFunc(secrets, func(secret string) bool { return strings.Contains(reason, secret) }) {
+		reason = "the broker refused it"
+	}
+	refused.error = fmt.Errorf("the %s login at %s failed: %.500s; %s", name, address, reason, remedy)
+	return refused
 }
 
 // roundTrip sends a request in a version without tagged fields, and reads the response.

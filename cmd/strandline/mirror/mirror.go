@@ -101,7 +101,7 @@ func withSettingFlags(cmd *cobra.Command) *cobra.Command {
 	f.String("topics", "", "copy the topics whose whole name matches this `REGEXP`; empty: all but internal topics")
 	f.String("exclude", "", "leave out the topics whose whole name matches this `REGEXP`")
 	f.String("groups", "", "copy the offsets of the groups whose whole name matches this `REGEXP`; empty: all")
-	f.Bool("acls", false, "copy the source's ACLs")
+	f.Bool("acls", false, "copy the source's ACLs; MSK's IAM policies are not ACLs")
 	f.String("schemas", "", "copy the schemas of the registry at this `URL`, with their ids")
 	f.String("rate", "", "most `BYTES` a second that each broker copies, such as 50MiB; 0: no limit")
 	usage.RejectConflictingRepeats(f, "source", "source-config", "topics", "exclude", "groups", "schemas")
