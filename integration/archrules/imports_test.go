@@ -90,7 +90,7 @@ var table = map[string][]string{
 	"broker/security/clientauth":   {"broker/security/mskiam", "broker/security/sasl", "internal/keystore"},
 	"broker/security/mskiam":       {},
 	"broker/mirror/fetcher":        {"broker/mirror", "broker/mirror/source", "broker/partition", "broker/storage/producerstate", "broker/storage/recordbatch", "internal/ratelimit", "metadata/image", "metadata/request", "metadata/watch"},
-	"broker/mirror":                {"broker/storage/producerstate", "broker/storage/recordbatch"},
+	"broker/mirror":                {"broker/storage/producerstate", "broker/storage/recordbatch", "metadata/request"},
 	"broker/mirror/source":         {"broker/security/clientauth", "broker/wire"},
 	"broker/security/relay":        {"internal/keystore", "metadata/image", "internal/peer"},
 	"broker/security/nodeauth":     {"broker/security/audit", "metadata/image", "internal/keystore", "internal/peer"},
