@@ -159,5 +159,6 @@ func (m *mirrorFetcher) submitLeaderNotes(notes []request.PartitionSourceLeader)
 			return err
 		}
 	}
+	m.logger.Debug("the source's leaders are stored", "partitions", len(notes))
 	return nil
 }
