@@ -19,12 +19,14 @@ func (n *Node) openStore(ctx context.Context) error {
 	}
 	b, s := n.cfg.Broker, n.cfg.Broker.Store
 	n.store = n.cfg.Store
+	implied := n.store == nil && !s.Explicit
 	if n.store == nil {
 		guard := objstore.DefaultGuardConfig()
 		guard.Metrics, guard.Logger = objstore.NewMetrics(n.registry), n.cfg.Logger
 		guard.Concurrency[objstore.VerbGet] = int(b.TierReaders)
 		driver := drivers.ConfigOf(s, n.cfg.FS, n.cfg.Logger)
 		driver.Answered = n.meter.Count
+		driver.Lazy = implied
 		store, err := drivers.OpenGuarded(ctx, driver, guard)
 		if err != nil {
 			return &ExitError{Code: ExitConfig, Err: err}
@@ -34,7 +36,7 @@ func (n *Node) openStore(ctx context.Context) error {
 	n.onClose("object store", func(context.Context) error { return n.store.Close() })
 	n.location = location.New(location.Config{
 		Broker: b, Files: n.storeFiles(), Mesh: n.mesh, Store: n.store, Logger: n.cfg.Logger,
-		Private:  n.cfg.Store == nil && !n.store.Location().IsBucket(),
+		Private: n.cfg.Store == nil && !n.store.Location().IsBucket(), Implied: implied,
 		Metadata: func() location.Metadata { return n.meta }, LastWriter: backup.LastWriter,
 	})
 	return nil

@@ -11,7 +11,7 @@ import (
 // newVerifier creates the service behind `tier verify`, and starts repairing damaged objects. n.sweeper must be set.
 func (n *Node) newVerifier() *verify.Service {
 	v := verify.NewService(verify.Config{
-		Store: n.store, Catalog: n.Catalog(), Image: n.meta.Image, Layout: n.ownership.Check, CatchUp: n.catchUpCatalog, Sweeper: n.sweeper,
+		Store: n.store, Catalog: n.Catalog(), Image: n.meta.Image, Layout: n.ownership.LayoutForReading, CatchUp: n.catchUpCatalog, Sweeper: n.sweeper,
 		Remote: n.remote, Save: n.repairs.SaveFindings, Self: n.status.Self, Mesh: n.mesh, ConfirmPath: n.location.ConfirmPath,
 	})
 	n.onClose("verify", func(context.Context) error {

@@ -83,7 +83,7 @@ func (r *Reporter) readiness() (state admin.Readiness, found []finding.Finding) 
 
 func (r *Reporter) tierState() string {
 	switch p := r.Parts; {
-	case p == nil || p.Gate.TierIsOff():
+	case p == nil || p.Gate.TierIsOff() || p.Ownership.Dormant():
 		return tierOff
 	case p.Gate.Problem() != nil, p.Ownership.RenewalFailure() != nil, p.Withheld() != nil:
 		return tierDegraded

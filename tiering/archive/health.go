@@ -60,8 +60,13 @@ func (h *storeHealth) Err() error {
 	return h.probeErr
 }
 
-// run probes the object store periodically until ctx ends.
+// run probes the object store periodically until ctx ends. It begins once the store is used, because a probe claims it.
 func (h *storeHealth) run(ctx context.Context) {
+	select {
+	case <-ctx.Done():
+		return
+	case <-h.ownership.Awake():
+	}
 	lost := h.ownership.Lost()
 	for failures := 0; ; {
 		_, err := h.ownership.Check(ctx)
@@ -129,7 +134,7 @@ func (h *storeHealth) putSucceeded() {
 }
 
 func (h *storeHealth) okLocked() bool {
-	return h.probed && h.probeErr == nil && !h.hanging && (h.putErr == nil || time.Since(h.putAt) > uploadFailureTTL)
+	return (h.probed || h.ownership.Dormant()) && h.probeErr == nil && !h.hanging && (h.putErr == nil || time.Since(h.putAt) > uploadFailureTTL)
 }
 
 // recordOutcomeLocked keeps the last error, and logs when the store becomes unusable or usable again.

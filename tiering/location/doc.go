@@ -28,6 +28,9 @@
 //     whose lease has lapsed reads the owner object again before it uploads.
 //   - O4 A store with a cluster's data and no owner object is claimed only by that
 //     cluster. The catalog, the latest snapshot or the claim record identifies it.
+//   - O5 A store that nobody has configured is claimed only once the metadata depends on it,
+//     a caller needs the claim, or the store already belongs to this cluster. Until then
+//     the Ownership is dormant, and only reads.
 //   - S1 While tiered topics exist, a node with another store neither joins nor
 //     starts beside a running broker.
 //   - S2 The first tiered topic is refused while stores differ. For a directory it

@@ -30,6 +30,8 @@ type Config struct {
 	Store  objstore.Store
 	// Private is set if the store may be local to this machine, so other brokers must prove that they share it.
 	Private bool
+	// Implied is set if nobody has configured the store. It is then claimed only once it is used (O5).
+	Implied bool
 	// Metadata returns the node's metadata. New does not call it, because the store is opened before the metadata.
 	Metadata func() Metadata
 	// LastWriter finds the cluster that wrote the latest snapshot; see OwnershipConfig.
@@ -63,20 +65,28 @@ func (g *Gate) InitOwnership(clusterID string) *Ownership {
 	if g.cfg.Store.Location().Scheme == objstore.SchemeGCS {
 		renewalInterval = max(renewalInterval, objstore.GCSOverwriteInterval)
 	}
+	var needed func() bool
+	if g.cfg.Implied {
+		needed = g.needsStore
+	}
 	g.ownership = NewOwnership(OwnershipConfig{
 		Store: g.cfg.Store, ClusterID: clusterID, Logger: g.cfg.Logger, Expected: g.expectedLocation, LastWriter: g.cfg.LastWriter,
 		Lease:    LeaseConfig{Interval: renewalInterval, Broker: b.NodeID, Load: g.cfg.Files.loadClaims, Save: g.cfg.Files.saveClaims},
-		Together: len(b.Peers()) > 0 && g.cfg.Store.Location().IsBucket(),
+		Together: len(b.Peers()) > 0 && g.cfg.Store.Location().IsBucket(), Needed: needed,
 	})
 	return g.ownership
 }
 
-// Start compares the stores now, and again whenever a broker joins or restarts.
+// Start compares the stores now, and again whenever a broker joins or restarts. The first topic that uses the store wakes a
+// dormant Ownership.
 func (g *Gate) Start() {
 	g.Checker.Start(func() bool { return g.ownership.MayDelete() == nil })
 	g.unsubscribe = g.cfg.Metadata().Subscribe(func(_ *image.Image, d *image.Delta) {
 		if d.Meta || len(d.Brokers) > 0 {
 			g.Wake()
+		}
+		if g.ownership.Dormant() && slices.ContainsFunc(d.Topics, func(c image.TopicChange) bool { return usesStore(c.Topic()) }) {
+			g.ownership.wake()
 		}
 	})
 }
@@ -119,6 +129,22 @@ func (g *Gate) InUse() bool {
 	return false
 }
 
+func usesStore(t *image.Topic) bool { return t.Tiered || t.Bucket() }
+
+// needsStore reports whether a topic writes to the store, or the catalog has objects there to read or to delete.
+func (g *Gate) needsStore() bool {
+	meta := g.cfg.Metadata()
+	for topic := range meta.Image().Topics() {
+		if usesStore(topic) {
+			return true
+		}
+	}
+	for range meta.Catalog().Partitions() {
+		return true
+	}
+	return len(meta.Catalog().DeletedTopics()) > 0
+}
+
 // ConfirmSweep checks that the other brokers allow deletions, and brings the metadata up to date.
 func (g *Gate) ConfirmSweep(ctx context.Context) error {
 	if err := g.MayDelete(ctx); err != nil {
@@ -130,6 +156,9 @@ func (g *Gate) ConfirmSweep(ctx context.Context) error {
 // SweepsDeletedTopics reports whether this broker removes the objects of deleted topics.
 // While the tier is off, it removes them only if they are in its own store.
 func (g *Gate) SweepsDeletedTopics() bool {
+	if g.ownership.Dormant() {
+		return false
+	}
 	if g.TierIsOff() {
 		own, _ := g.ownership.Location()
 		meta := g.cfg.Metadata()

@@ -98,7 +98,8 @@ func (l *lease) currentState() leaseState {
 	return l.state
 }
 
-// Start claims the location and keeps renewing the claim, in the background. It does not wait for the store.
+// Start claims the location and keeps renewing the claim, in the background. It does not wait for the store. A dormant
+// Ownership begins with that once it wakes.
 func (o *Ownership) Start() {
 	if o.lease.cfg.Interval == 0 {
 		return
@@ -106,6 +107,9 @@ func (o *Ownership) Start() {
 	var ctx context.Context
 	ctx, o.lease.cancel = context.WithCancel(context.Background())
 	o.lease.done.Go(func() {
+		if !o.awaitUse(ctx) {
+			return
+		}
 		ticker := time.NewTicker(o.lease.cfg.Interval)
 		defer ticker.Stop()
 		for {

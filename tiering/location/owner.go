@@ -66,7 +66,9 @@ type OwnershipConfig struct {
 	LastWriter func(context.Context, objstore.Store, manifest.Layout) (Owner, error)
 	// Together is set if several brokers may try to create the store's first owner object concurrently.
 	Together bool
-	Logger   *slog.Logger // nil: none
+	// Needed, if set, makes the Ownership begin dormant (O5). It reports whether the metadata depends on the store.
+	Needed func() bool
+	Logger *slog.Logger // nil: none
 	// ValidFor is how long a check of the owner is cached. Default 30 seconds.
 	ValidFor time.Duration
 	Lease    LeaseConfig
@@ -80,6 +82,8 @@ type Ownership struct {
 	// newLocation is the location id to assign if the store has no owner. All attempts use the same id, so that a
 	// delayed PUT cannot change the location's id.
 	newLocation string
+	awake       chan struct{} // closed by wake
+	wake        func()        // ends the dormant state; it may be called again
 
 	mu        sync.Mutex
 	owner     Owner // the store's owner as first read; zero until then
@@ -107,7 +111,12 @@ func NewOwnership(cfg OwnershipConfig) *Ownership {
 		copy(id[:], sum[:])
 		id[0] &= 0x7f // the name must not start with a dash
 	}
-	return &Ownership{cfg: cfg, lease: newLease(cfg.Lease), newLocation: id.String(), checkLock: make(chan struct{}, 1)}
+	o := &Ownership{cfg: cfg, lease: newLease(cfg.Lease), newLocation: id.String(), awake: make(chan struct{}), checkLock: make(chan struct{}, 1)}
+	o.wake = sync.OnceFunc(func() { close(o.awake) })
+	if cfg.Needed == nil {
+		o.wake()
+	}
+	return o
 }
 
 // Location returns the location's id, and whether it is known yet.
@@ -120,6 +129,7 @@ func (o *Ownership) Location() (string, bool) {
 // Check verifies that this process may upload to the location (O1, O2), and returns the location's key layout. It claims a
 // location that has no owner. A recent successful check is cached. To delete objects, the caller must also check MayDelete.
 func (o *Ownership) Check(ctx context.Context) (manifest.Layout, error) {
+	o.wake()
 	layout, err := o.checkOwner(ctx)
 	if err != nil {
 		return manifest.Layout{}, err

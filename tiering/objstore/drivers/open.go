@@ -39,6 +39,8 @@ type Config struct {
 	Answered func(*http.Request, *http.Response)
 	// ReadOnly keeps a file store from changing its directory.
 	ReadOnly bool
+	// Lazy keeps a file store from making its directory before the first write.
+	Lazy bool
 	// FS is the file system of a file store; nil: disk.OS().
 	FS     disk.FS
 	Logger *slog.Logger
@@ -68,7 +70,7 @@ func Open(ctx context.Context, cfg Config) (objstore.Store, error) {
 		if fs == nil {
 			fs = disk.OS()
 		}
-		return file.Open(file.Config{FS: fs, Dir: loc.Bucket, ReadOnly: cfg.ReadOnly}), nil
+		return file.Open(file.Config{FS: fs, Dir: loc.Bucket, ReadOnly: cfg.ReadOnly, Lazy: cfg.Lazy}), nil
 	}
 	bucket := httpstore.Config{
 		Bucket: loc.Bucket, Prefix: loc.Prefix, Endpoint: cfg.Endpoint, Region: cfg.Region, PathStyle: cfg.PathStyle,

@@ -25,6 +25,9 @@ type Config struct {
 	// ReadOnly rejects writes, and keeps the store from creating or removing anything. A reader may run as another user, and
 	// the writer could not use folders created by that user.
 	ReadOnly bool
+	// Lazy leaves the file system alone until the first write. Until then, a missing root is an empty store. Close removes a root
+	// that this store has made, if it is empty again.
+	Lazy bool
 }
 
 // Store is an objstore.Store in a folder.
@@ -32,8 +35,10 @@ type Store struct {
 	fs       disk.FS
 	root     string
 	readOnly bool
+	lazy     bool
 
 	starting sync.Mutex
+	madeRoot bool                    // a lazy store found no root; guarded by starting
 	tmp      atomic.Pointer[tempDir] // nil until ensureReady succeeds; written with starting locked
 
 	names  atomic.Int64
@@ -45,17 +50,18 @@ type Store struct {
 // Open opens the store, creates its root if needed, and removes temporary files left by dead processes. If the folder is
 // unusable, every call fails until it becomes usable.
 func Open(cfg Config) *Store {
-	s := &Store{fs: cfg.FS, root: path.Clean(cfg.Dir), readOnly: cfg.ReadOnly}
+	s := &Store{fs: cfg.FS, root: path.Clean(cfg.Dir), readOnly: cfg.ReadOnly, lazy: cfg.Lazy}
 	_ = s.ensureReady(objstore.VerbList)
 	return s
 }
 
 // ensureReady creates the root and temporary folders and cleans up after crashes, unless an earlier call has done so.
 func (s *Store) ensureReady(op objstore.Verb) error {
-	if s.readOnly && (op == objstore.VerbPut || op == objstore.VerbDelete) {
+	writes := op == objstore.VerbPut || op == objstore.VerbDelete
+	if s.readOnly && writes {
 		return s.newError(op, "", objstore.ErrAccess, errors.New("the store was opened for reading"))
 	}
-	if s.readOnly || s.tmp.Load() != nil {
+	if s.readOnly || s.lazy && !writes || s.tmp.Load() != nil {
 		return nil
 	}
 	s.starting.Lock()
@@ -65,6 +71,10 @@ func (s *Store) ensureReady(op objstore.Verb) error {
 	}
 	if s.closed.Load() {
 		return s.newError(op, "", objstore.ErrClosed, nil)
+	}
+	if s.lazy {
+		_, err := s.fs.Stat(s.root)
+		s.madeRoot = s.madeRoot || errors.Is(err, os.ErrNotExist)
 	}
 	if err := disk.EnsureDir(s.fs, s.root); err != nil {
 		return s.rootError(op, err)
@@ -83,6 +93,9 @@ func (s *Store) ensureReady(op objstore.Verb) error {
 	s.tmp.Store(tmp)
 	return nil
 }
+
+// untouched reports whether the store is lazy and has not made its root yet.
+func (s *Store) untouched() bool { return s.lazy && s.tmp.Load() == nil }
 
 // rootError wraps an error that makes the store's root folder unusable.
 func (s *Store) rootError(op objstore.Verb, cause error) error {
@@ -105,7 +118,7 @@ func (s *Store) wrapError(op objstore.Verb, key string, cause error) error {
 		e.Class = objstore.ErrExists
 	case errors.Is(cause, os.ErrNotExist):
 		e.Class = objstore.ErrNotFound
-		if info, err := s.fs.Stat(s.root); err != nil || !info.Dir {
+		if info, err := s.fs.Stat(s.root); (err != nil || !info.Dir) && !s.untouched() {
 			e.Class = objstore.ErrNoBucket
 			e.Remedy = "the directory of the store is gone; is its disk mounted?"
 		}
@@ -238,7 +251,12 @@ func (s *Store) List(ctx context.Context, prefix, after string) iter.Seq2[objsto
 			yield(objstore.Info{}, err)
 			return
 		}
-		if _, err := s.fs.List(s.root); err != nil {
+		untouched := s.untouched()
+		_, err := s.fs.List(s.root)
+		if untouched && errors.Is(err, os.ErrNotExist) {
+			return
+		}
+		if err != nil {
 			yield(objstore.Info{}, s.wrapError(objstore.VerbList, prefix, err))
 			return
 		}
@@ -335,9 +353,18 @@ func (s *Store) Close() error {
 		s.closed.Store(true)
 		if tmp := s.tmp.Load(); tmp != nil {
 			s.err = tmp.close()
+			s.removeLazyRoot()
 		}
 	})
 	return s.err
+}
+
+// removeLazyRoot removes the root that a lazy store has made, unless it holds an object or another process has it open.
+func (s *Store) removeLazyRoot() {
+	if s.madeRoot {
+		_ = s.fs.Remove(s.path(tmpFolder)) // fails if the folder is not empty
+		_ = s.fs.Remove(s.root)
+	}
 }
 
 var _ objstore.Store = (*Store)(nil)

@@ -116,3 +116,28 @@ func TestARefusedFileKeepsNoOther(t *testing.T) {
 	_, err = s.Head(t.Context(), "later")
 	require.ErrorIs(t, err, objstore.ErrNotFound)
 }
+
+func TestALazyStoreLeavesOnlyItsObjects(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "tier")
+	cfg := file.Config{FS: disk.OS(), Dir: dir, Lazy: true}
+	s := file.Open(cfg)
+	require.NoError(t, objstore.Probe(t.Context(), s))
+	_, err := s.Head(t.Context(), "a/1")
+	require.ErrorIs(t, err, objstore.ErrNotFound)
+	require.NoDirExists(t, dir)
+	require.NoError(t, putOne(s, "a/1"))
+	require.NoError(t, s.Delete(t.Context(), "a/1"))
+	require.NoError(t, s.Close())
+	require.NoDirExists(t, dir)
+
+	s = file.Open(cfg)
+	require.NoError(t, putOne(s, "a/1"))
+	require.NoError(t, s.Close())
+	s = file.Open(cfg)
+	_, err = s.Head(t.Context(), "a/1")
+	require.NoError(t, err)
+	require.NoError(t, putOne(s, "a/2"))
+	require.NoError(t, os.RemoveAll(dir))
+	require.ErrorIs(t, objstore.Probe(t.Context(), s), objstore.ErrNoBucket, "a store in use does not vanish in silence")
+	require.NoError(t, s.Close())
+}
