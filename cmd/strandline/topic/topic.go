@@ -3,10 +3,12 @@ package topic
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"strandline/admin/client"
 	"strandline/admin/output"
@@ -26,6 +28,7 @@ type topicFlags struct {
 	rate        string
 	all         bool
 	force       bool
+	ifNotExists bool
 	forever     bool // --timeout was not given, so a wait has no limit
 	sort        string
 	namesOnly   bool
@@ -45,6 +48,7 @@ func Command(c *client.Flags) *cobra.Command {
 	create.Flags().Int32Var(&f.partitions, "partitions", -1, "number of partitions (-1: the broker's default)")
 	create.Flags().Int16Var(&f.replication, "replication-factor", -1, "number of replicas (-1: the cluster's default)")
 	create.Flags().StringArrayVar(&f.configs, "config", nil, "topic setting as `KEY=VALUE`; repeatable")
+	create.Flags().BoolVar(&f.ifNotExists, "if-not-exists", false, "succeed if the topic exists, and leave it as it is; the JSON field created is then false")
 	list := &cobra.Command{
 		Use: "list", Short: "List the topics with their partitions and sizes", Args: usage.ExactArgs(0, "no argument"),
 		Long: "List the topics with their partitions and sizes.\n\n" +
@@ -93,6 +97,9 @@ func Command(c *client.Flags) *cobra.Command {
 
 func (f *topicFlags) create(ctx context.Context, name string) error {
 	r, err := ops.Create(ctx, f.Flags, name, f.partitions, f.replication, f.configs)
+	if f.ifNotExists && errors.Is(err, kerr.TopicAlreadyExists) {
+		return f.Print(map[string]any{"topic": name, "created": false}, "topic "+name+" already exists")
+	}
 	if err != nil {
 		return err
 	}
@@ -103,7 +110,7 @@ func (f *topicFlags) create(ctx context.Context, name string) error {
 	if r.ReplicationFactor > 1 {
 		line += fmt.Sprintf(" and replication factor %d", r.ReplicationFactor)
 	}
-	return f.Print(map[string]any{"topic": name, "id": ops.IDText(r.ID), "partitions": r.NumPartitions, "replicationFactor": r.ReplicationFactor}, line)
+	return f.Print(map[string]any{"topic": name, "created": true, "id": ops.IDText(r.ID), "partitions": r.NumPartitions, "replicationFactor": r.ReplicationFactor}, line)
 }
 
 func (f *topicFlags) alter(ctx context.Context, name string, changeReplication bool) error {
