@@ -151,6 +151,8 @@ type Backup struct {
 	NotCovered []UncoveredTopic `json:"notCovered"`
 	// MetadataError says why metadata or group offsets do not reach the store.
 	MetadataError string `json:"metadataError,omitempty"`
+	// Waived says that the operator wants no backup: log.remote.copy.max.lag.ms is -1, and no topic asks for one.
+	Waived bool `json:"waived,omitempty"`
 }
 
 // UncoveredTopic is a topic with no time limit for copying its records to the object store.

@@ -10,8 +10,8 @@ import (
 )
 
 // BackupWarning explains why a new topic is not backed up to the object store, and how to fix that. It returns "" if the topic is
-// backed up, or if the response lacks the configs to tell (Apache Kafka, or no DescribeConfigs permission). command turns
-// arguments into a command line.
+// backed up, if the broker's log.remote.copy.max.lag.ms=-1 waives the backup, or if the response lacks the configs to tell (Apache
+// Kafka, or no DescribeConfigs permission). command turns arguments into a command line.
 func BackupWarning(created kadm.CreateTopicResponse, command func(args string) string) string {
 	values := map[string]string{}
 	for key, c := range created.Configs {
@@ -21,7 +21,9 @@ func BackupWarning(created kadm.CreateTopicResponse, command func(args string) s
 	}
 	settings := config.EffectiveTopic(config.Layers{Topic: values})
 	why := backup.UnboundedUploadLagReason(settings)
-	if why == "" || values["remote.copy.max.lag.ms"] == "" {
+	const lagKey = "remote.copy.max.lag.ms"
+	waived := values[lagKey] == "-1" && config.Source(created.Configs[lagKey].Source) != config.SourceTopic
+	if why == "" || waived || values[lagKey] == "" {
 		return ""
 	}
 	gap := fmt.Sprintf("topic %s is not covered by the backup: %s", created.Topic, why)

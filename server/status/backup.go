@@ -11,7 +11,7 @@ import (
 
 // backupStatus sums up the data that is not yet backed up in the object store.
 func (r *Reporter) backupStatus(q Query, rows []report.TierPartition, answers map[cluster.BrokerID]report.Tier) *report.Backup {
-	b := &report.Backup{NotCovered: []report.UncoveredTopic{}}
+	b := &report.Backup{NotCovered: []report.UncoveredTopic{}, Waived: r.Broker.Static["log.remote.copy.max.lag.ms"] == "-1"}
 	for _, row := range rows {
 		b.UnsavedRecords, b.UnsavedSeconds = b.UnsavedRecords+row.UnsavedRecords, max(b.UnsavedSeconds, row.UnsavedSeconds)
 		if t, ok := q.img.Topic(row.Topic); ok && int(row.Partition) < len(t.Partitions) && nonLeaderNote(t.Partitions[row.Partition], row.ReportedBy) != "" {
@@ -24,6 +24,8 @@ func (r *Reporter) backupStatus(q Query, rows []report.TierPartition, answers ma
 		}
 		if why := backup.UnboundedUploadLagReason(r.topicConfig(t)); why != "" {
 			b.NotCovered = append(b.NotCovered, report.UncoveredTopic{Topic: t.Name, Reason: why})
+		} else if !cluster.IsInternalTopic(t.Name) {
+			b.Waived = false
 		}
 	}
 	var failures brokerErrors

@@ -69,7 +69,7 @@ func redactTier(f finding.Filter, t report.Tier) report.Tier {
 	t.Store.LastError = f.RedactText(codeStoreError, t.Store.LastError)
 	t.Store.Warnings = finding.Texts(f.RedactAll(findingsOf("store-needs-attention", t.Store.Warnings...)))
 	if t.Backup != nil {
-		t.Backup = &report.Backup{MetadataError: f.RedactText("write-fails", t.Backup.MetadataError)}
+		t.Backup = &report.Backup{MetadataError: f.RedactText("write-fails", t.Backup.MetadataError), Waived: t.Backup.Waived}
 	}
 	t.Damage = editedCopy(t.Damage, func(d *report.DamagedObjects) { d.Error = f.RedactText(codeBadObject, d.Error) })
 	t.Partitions = editedCopy(t.Partitions, func(p *report.TierPartition) {

@@ -138,6 +138,9 @@ func serveTier(w http.ResponseWriter, r *http.Request) {
 	for _, d := range v.Damage {
 		v.BadObjects += d.Objects
 	}
+	if v.Backup != nil && v.Backup.Waived && v.Backup.MetadataError == "" {
+		v.Backup = nil
+	}
 	if v.Backup != nil {
 		v.Uncovered = page.BuildTable(r, v.Backup.NotCovered, topicsWithoutBackupListing)
 	}
