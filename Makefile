@@ -90,17 +90,12 @@ manifests: ## render terraform/kubernetes and terraform/kubernetes-secure from t
 	PATH="$${XDG_CACHE_HOME:-$$HOME/.cache}/strandline/deploy/helm/env/bin:$$PATH" terraform/helm/plain/render.sh terraform
 
 # Small segments, little local retention and short pauses, so that the tier and
-# compaction are seen at work after a few megabytes, and a group begins at once.
+# compaction are seen at work after a few megabytes.
 run: build ## a broker in the foreground on ./data, with a directory as its tier
-	./$(BIN) server \
-	  --set log.dirs=./data/logs --set metadata.log.dir=./data/metadata \
-	  --set remote.cache.dir=./data/cache \
-	  --set "remote.store.url=file://$$(pwd -P | sed 's/%/%25/g; s/#/%23/g; s/?/%3F/g')/data/tier" \
-	  --set log.segment.bytes=1048576 --set log.roll.ms=10000 \
-	  --set log.local.retention.bytes=4194304 --set log.remote.storage.compacted.enable=true \
-	  --set log.initial.task.delay.ms=1000 --set log.retention.check.interval.ms=2000 --set remote.log.manager.task.interval.ms=1000 \
-	  --set log.cleaner.backoff.ms=2000 --set group.initial.rebalance.delay.ms=0 \
-	  --set schema.registry.listeners=http://localhost:8081 --set schema.registry.listeners.optional=true
+	./$(BIN) server --dev --data-dir ./data \
+	  --set log.segment.bytes=1048576 --set log.roll.ms=10000 --set log.local.retention.bytes=4194304 \
+	  --set log.initial.task.delay.ms=1000 --set log.retention.check.interval.ms=2000 \
+	  --set remote.log.manager.task.interval.ms=1000 --set log.cleaner.backoff.ms=2000
 
 cluster: build ## three brokers in the foreground on ./data/cluster; clients at localhost:9092, 9094 and 9096; SECURE=1 adds TLS, logins and ACLs
 	@exec $(SHELL) cmd/cluster.sh $(BIN)

@@ -2,9 +2,9 @@
 // files, its environment and --set flags, price files, and a client's --command-config
 // files. Package textfile decodes them.
 //
-// Owns: the syntax of these sources, their order of precedence, and the warnings about
-// a value that is probably a mistake. May not touch: the meaning of a key, which
-// belongs to metadata/config or to the command.
+// Owns: the syntax of these sources, their order of precedence, the defaults of --dev, and
+// the warnings about a value that is probably a mistake. May not touch: the meaning of
+// a key, which belongs to metadata/config or to the command.
 //
 // Goroutines: none. Files: it reads those that the caller names.
 //

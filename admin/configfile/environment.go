@@ -13,23 +13,31 @@ const envPrefix = "STRANDLINE_"
 // nonConfigVariable matches the names, without the prefix, that are known to serve
 // another purpose than setting a key.
 var nonConfigVariable = regexp.MustCompile(`^(` + strings.Join([]string{
-	// Variables of the client commands and the tests.
-	`BOOTSTRAP|ADMIN|COMMAND_CONFIG|STEP|STEP_FILE|PLANT|REQUIRE_TOOLS|LONG|SEEDS?|RECORD|REFERENCE|TEST_.+`,
+	// Variables of --dev, the client commands and the tests.
+	`DEV_ALL_ADDRESSES|BOOTSTRAP|ADMIN|COMMAND_CONFIG|STEP|STEP_FILE|PLANT|REQUIRE_TOOLS|LONG|SEEDS?|RECORD|REFERENCE|TEST_.+`,
 	// Variables that container images and pod templates set.
 	`(.+_)?(VERSION|HOME|USER|UID|GID|OPTS|IMAGE|TAG|COMMIT|SHA256|IP)|NAME|GROUP|ENV_.+`,
-	// Kubernetes and Docker links to a service named strandline or strandline-anything.
-	`(.+_)?(SERVICE_HOST|SERVICE_PORT_.+|PORT_[0-9]+_(TCP|UDP|SCTP)(_.+)?|SERVICE_PORT)`,
 }, "|") + `)$`)
 
-// serviceLinkPattern matches the value of a service link's NAME_PORT variable.
-var serviceLinkPattern = regexp.MustCompile(`^(tcp|udp|sctp)://`)
+var (
+	serviceLinkName = regexp.MustCompile(`_(SERVICE_HOST|SERVICE_PORT(_.+)?|PORT_[0-9]+_(TCP|UDP|SCTP)(_.+)?)$`)
+	// serviceLinkValue matches the value of a service link's NAME_PORT variable.
+	serviceLinkValue = regexp.MustCompile(`^(tcp|udp|sctp)://`)
+)
+
+// isServiceLink reports whether a variable is one that Kubernetes or Docker sets for the address of a service.
+func isServiceLink(name, value string) bool {
+	return serviceLinkName.MatchString(name) || serviceLinkValue.MatchString(value)
+}
+
+// setFromVariable gives a key the value of an environment variable.
+func (l *mergedConfig) setFromVariable(key, name, value string) {
+	l.set[key] = Property{Value: strings.TrimSpace(value), Source: "environment " + name, where: "the environment variable " + name}
+}
 
 // keyOfVariable converts a lower-cased environment variable name to a config key. As in Kafka's container image, "_" becomes ".",
 // "__" becomes "_" and "___" becomes "-". In SCRAM mechanism names, a single "_" becomes "-".
 var keyOfVariable = strings.NewReplacer("scram_sha_", "scram-sha-", "___", "-", "__", "_", "_", ".").Replace
-
-// jaasOption finds the JAAS file in the options that Kafka's scripts pass to Java.
-var jaasOption = regexp.MustCompile(`(?:^|\s)-Djava\.security\.auth\.login\.config==?(\S+)`)
 
 // readEnvironment adds the keys that environment variables set. Other programs use
 // the same prefix, so a variable that resembles no key only causes a warning. A
@@ -37,17 +45,14 @@ var jaasOption = regexp.MustCompile(`(?:^|\s)-Djava\.security\.auth\.login\.conf
 func (l *mergedConfig) readEnvironment(environ []string) {
 	for _, pair := range environ {
 		name, value, _ := strings.Cut(pair, "=")
-		if m := jaasOption.FindStringSubmatch(value); name == "KAFKA_OPTS" && m != nil && l.set["sasl.jaas.file"].Value == "" {
-			l.set["sasl.jaas.file"] = Property{Value: m[1], Source: "environment " + name, where: "the environment variable " + name}
-		}
 		rest, ours := strings.CutPrefix(name, envPrefix)
 		key := keyOfVariable(strings.ToLower(rest))
 		_, known := config.BrokerKey(key)
 		switch {
 		case !ours:
-		case !known && (nonConfigVariable.MatchString(rest) || serviceLinkPattern.MatchString(value)):
+		case !known && (nonConfigVariable.MatchString(rest) || isServiceLink(name, value)):
 		case config.ResemblesKey(key):
-			l.set[key] = Property{Value: strings.TrimSpace(value), Source: "environment " + name, where: "the environment variable " + name}
+			l.setFromVariable(key, name, value)
 		default:
 			hint := ""
 			if near := config.NearestKey(key, config.BrokerScope); near != "" {

@@ -45,16 +45,23 @@ func (l *mergedConfig) readFile(name string) error {
 }
 
 func parseFile(name string) ([]setting, error) {
-	var parse func(string) ([]setting, error)
+	parse, err := parserOf(name)
+	if err != nil {
+		return nil, err
+	}
+	return readSettings(name, parse)
+}
+
+// parserOf chooses a file's syntax by its name.
+func parserOf(name string) (func(string) ([]setting, error), error) {
 	switch ext := filepath.Ext(name); strings.ToLower(ext) {
 	case ".properties":
-		parse = parseProperties
+		return parseProperties, nil
 	case ".yaml", ".yml":
-		parse = parseYAML
+		return parseYAML, nil
 	default:
 		return nil, fmt.Errorf("want a name that ends in .properties or .yaml, not in %q", ext)
 	}
-	return readSettings(name, parse)
 }
 
 // readSettings decodes a file and parses its text.

@@ -13,13 +13,14 @@ import (
 // Property is the value of a key that was set, and its source.
 type Property struct {
 	Value  string
-	Source string // "--set", "environment NAME", "file NAME"
+	Source string // "--set", "environment NAME", "file NAME", "--dev"
 	where  string // Source as worded in messages, including the line number in a file
 }
 
 // Sources are the places that configuration comes from, least important first:
-// files in order, environment, sets.
+// the defaults of Dev, files in order, environment, sets.
 type Sources struct {
+	Dev     *Dev // nil without --dev
 	Files   []string
 	Environ []string // as os.Environ
 	Sets    []string // key=value
@@ -46,6 +47,7 @@ func (s Sources) load() (*mergedConfig, error) {
 			return nil, err
 		}
 	}
+	l.readKafkaVariables(s.Environ, s.Dev)
 	l.readEnvironment(s.Environ)
 	for _, set := range s.Sets {
 		k, v, ok := strings.Cut(set, "=")
@@ -53,6 +55,11 @@ func (s Sources) load() (*mergedConfig, error) {
 			return nil, fmt.Errorf("--set %s: want key=value", set)
 		}
 		l.set[strings.ToLower(k)] = Property{Value: strings.TrimSpace(v), Source: "--set", where: "--set"}
+	}
+	if s.Dev != nil {
+		if err := l.addDevDefaults(*s.Dev); err != nil {
+			return nil, err
+		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(l.set)) {
 		p := l.set[key]

@@ -73,6 +73,7 @@ func signalContext() context.Context {
 		<-signals
 		cancel()
 		<-signals
+		server.RemoveTemporaryData()
 		os.Exit(serve.ExitSignal)
 	}()
 	return ctx
@@ -105,7 +106,7 @@ Stores are PEM, PKCS12 or JKS files, and serve for an https admin listener too.
 Without a CA, the system's CAs count. The broker's certificate is always verified;
 an empty ssl.endpoint.identification.algorithm skips only the check of its name.`
 
-const rootExample = `  strandline server
+const rootExample = `  strandline server --dev
   echo hello | strandline produce greetings
   strandline consume greetings --exit-at-end
   source <(strandline completion bash)`

@@ -34,7 +34,7 @@ func TestRecipesMakeABackup(t *testing.T) {
 	compacted := regexp.MustCompile(`(` + tierCompacted + `|` + tierCompactedVariable + `)=true`)
 	for name, want := range map[string]int{
 		"README.md": 0, "docs/cluster.md": 2, "docs/security.md": 1, "docs/object-stores.md": 2, "docs/deploy.md": 1, "docs/kubernetes.md": 1,
-		"Makefile": 1, "terraform/packages/server.properties": 1,
+		"terraform/packages/server.properties": 1,
 	} {
 		recipes := 0
 		for block := range strings.SplitSeq(repoText(t, name), "\n\n") {

@@ -25,6 +25,8 @@ type Announcement struct {
 	StartMS   int64    `json:"start_ms"`
 	// Console is the console's URL, or "off" and the reason. Only the banner has it.
 	Console string `json:"-"`
+	// Temporary is the folder that the stop removes, if any.
+	Temporary string `json:"temporary,omitempty"`
 	// Schemas is the URL of the schema registry, if it listens.
 	Schemas string `json:"schemas,omitempty"`
 }
@@ -149,6 +151,9 @@ func printBanner(out io.Writer, command, version string, b config.Broker, announ
 		}
 		fmt.Fprintf(out, "  admin      %s\n  data       %s\n\nTry, in another terminal:\n  %s cluster status%s\n", announcement.Admin, b.MetadataLogDir, command, flag)
 		return
+	}
+	if announcement.Temporary != "" {
+		announcement.Tier += "\n  temporary  " + announcement.Temporary + " (removed at the stop; --data-dir keeps the data)"
 	}
 	schemas := ""
 	if announcement.Schemas != "" {

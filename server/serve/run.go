@@ -69,6 +69,9 @@ func Run(src configfile.Sources, p Process) error {
 			return withDivergedMetadataExitCode(cause) // err only reports that the start was interrupted
 		}
 	}
+	if src.Dev != nil && src.Dev.Temporary {
+		n.announcement.Temporary = src.Dev.Dir
+	}
 	if err := ready.Announce(p.Stdout, p.Command, p.Version, broker, n.announcement); err != nil {
 		cancel(err)
 	}

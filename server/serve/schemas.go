@@ -41,6 +41,10 @@ func (n *Node) listenForSchemaRegistry() (err error) {
 		return nil
 	}
 	n.schemas.auth, err = httpauth.NewRegistry(httpauth.Config{Broker: b, Logins: n.sasl, Keys: n.keys, Audit: n.audit, Ready: n.status.Readiness}, n.authorizer)
+	if err != nil && b.SchemaRegistry.Optional {
+		n.cfg.Logger.Warn("the schema registry does not listen", "reason", err)
+		return nil
+	}
 	if err != nil {
 		return &ExitError{Code: ExitConfig, Err: fmt.Errorf("schema.registry.listeners: %w", err)}
 	}

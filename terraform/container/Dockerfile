@@ -16,14 +16,16 @@ COPY --from=build /src/bin/dependencies.txt /usr/share/doc/strandline/dependenci
 COPY --from=build /src/bin/server.properties /etc/strandline/server.properties
 COPY --from=build /src/bin/strandline /usr/bin/strandline
 COPY --from=build /src/bin/strandline-table /usr/bin/strandline-table
-# A new volume takes its owner from this folder. Only `tier move` uses /tmp.
+# A new volume takes its owner from this folder. `tier move` and `server --dev` use /tmp.
 COPY --from=build --chown=65532:65532 /src/bin/empty /var/lib/strandline
 COPY --from=build --chown=65532:65532 /src/bin/empty /tmp
-ENV PATH=/usr/bin
+# Compose files for Kafka's images name this folder in KAFKA_LOG_DIRS.
+COPY --from=build --chown=65532:65532 /src/bin/empty /var/lib/kafka/data
+ENV PATH=/usr/bin STRANDLINE_DEV_ALL_ADDRESSES=true
 USER 65532:65532
 WORKDIR /var/lib/strandline
 VOLUME /var/lib/strandline
-EXPOSE 9092 9093 9644
+EXPOSE 8081 9092 9093 9644
 HEALTHCHECK --interval=5s --timeout=5s --start-period=5m CMD ["/usr/bin/strandline", "health", "--timeout", "4s"]
 ENTRYPOINT ["/usr/bin/strandline"]
 CMD ["server", "--config", "/etc/strandline/server.properties"]

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,7 +25,8 @@ import (
 // Command returns `strandline server`. The console argument builds the web console pages that the server serves.
 func Command(version, commit string, console func() *httpauth.Pages) *cobra.Command {
 	var files, sets []string
-	var checkConfig bool
+	var checkConfig, dev bool
+	var dataDir, awaited string
 	cmd := &cobra.Command{
 		Use:   "server",
 		Short: "Run a broker",
@@ -32,20 +34,43 @@ func Command(version, commit string, console func() *httpauth.Pages) *cobra.Comm
 			"Keys come from --set, else the environment (STRANDLINE_ and the key in upper case with _ for .),\n" +
 			"else the last --config file that has them, else their default.\n\n" +
 			"Files may be UTF-8, UTF-16 or Latin-1, with any line ends. Keys ignore letter case. YAML text stays\n" +
-			"as typed (0012345), and every document of a file is read. Neither ~ nor variables are expanded.",
+			"as typed (0012345), and every document of a file is read. Neither ~ nor variables are expanded.\n\n" +
+			"--dev runs a broker for development and tests: on localhost, with the console, the schema registry,\n" +
+			"a directory as its tier, no rebalance delay and no backup. Every other source overrides these\n" +
+			"defaults. KAFKA_* and KAFKA_CFG_* variables then set keys too, below STRANDLINE_*, and\n" +
+			"KAFKA_LOG_DIRS stands for --data-dir. With " + allAddressesEnv + "=true, which the image\n" +
+			"sets, it listens on all addresses.",
+		Example: "  strandline server --dev\n" +
+			"  strandline server --config server.properties --set log.level=debug",
 		Args: usage.ExactArgs(0, "no argument"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			src := configfile.Sources{Files: files, Environ: os.Environ(), Sets: sets}
+			if cmd.Flags().Changed("data-dir") && (!dev || dataDir == "") {
+				return usage.Errorf("--data-dir takes a folder and goes with --dev; otherwise set log.dirs, metadata.log.dir and remote.cache.dir")
+			}
+			if dev {
+				var err error
+				if src.Dev, err = devLayer(cmp.Or(dataDir, configfile.KafkaDataDir(src.Environ))); err != nil {
+					return err
+				}
+			}
+			if awaited != "" {
+				src.Files = append(src.Files, awaited)
+			}
 			if checkConfig {
 				return AsExitError(printConfig(src))
 			}
-			return AsExitError(runServer(cmd.Context(), src, version, commit, console()))
+			p := serve.Process{Command: os.Args[0], Version: version, Commit: commit, Stdout: os.Stdout, Stderr: os.Stderr, Console: console()}
+			return AsExitError(runServer(cmd.Context(), src, awaited, p))
 		},
 	}
 	f := cmd.Flags()
 	f.StringArrayVar(&files, "config", nil, "properties or YAML file; may be given several times, the last one wins")
 	f.StringArrayVar(&sets, "set", nil, "key=value; may be given several times")
 	f.BoolVar(&checkConfig, "check-config", false, "print every effective key with its value and source, touch nothing, and end")
+	f.BoolVar(&dev, "dev", false, "use the defaults for development and tests; the data is temporary without --data-dir")
+	f.StringVar(&dataDir, "data-dir", "", "`FOLDER` in which --dev keeps its data")
+	f.StringVar(&awaited, "await-config", "", "wait until `FILE` exists and its last line is \""+configfile.EndLine+"\", then read it as the last --config")
 	return cmd
 }
 
@@ -67,15 +92,34 @@ func AsExitError(err error) error {
 }
 
 // runServer serves until ctx ends or SIGHUP arrives. A closing terminal can send SIGHUP twice, so it never cuts a stop short.
-func runServer(ctx context.Context, src configfile.Sources, version, commit string, console *httpauth.Pages) error {
+// It first waits for the file awaited, if that is not "".
+func runServer(ctx context.Context, src configfile.Sources, awaited string, p serve.Process) error {
 	if !signal.Ignored(syscall.SIGHUP) { // a handler would undo nohup
 		hungUp, stop := signal.NotifyContext(ctx, syscall.SIGHUP)
 		defer stop()
 		ctx = hungUp
 	}
+	if awaited != "" {
+		err := configfile.Await(ctx, awaited, func(reason string) {
+			fmt.Fprintf(output.Stderr, "strandline: waiting for %s: %s\n", awaited, reason)
+		})
+		if ctx.Err() != nil {
+			return nil
+		}
+		if err != nil {
+			return &serve.ExitError{Code: serve.ExitConfig, Err: fmt.Errorf("--await-config %s: %w", awaited, err)}
+		}
+	}
+	if src.Dev != nil && src.Dev.Temporary {
+		if err := makeTemporaryData(src.Dev.Dir); err != nil {
+			return err
+		}
+		defer RemoveTemporaryData()
+	}
 	background.Enable()
 	go background.TrimMemory(ctx.Done())
-	return serve.Run(src, serve.Process{Command: os.Args[0], Version: version, Commit: commit, Stdout: os.Stdout, Stderr: os.Stderr, Stop: ctx.Done(), Console: console})
+	p.Stop = ctx.Done()
+	return serve.Run(src, p)
 }
 
 func printConfig(src configfile.Sources) error {

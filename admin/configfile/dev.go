@@ -1,0 +1,121 @@
+package configfile
+
+import (
+	"fmt"
+	"maps"
+	"net"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"strandline/metadata/config"
+)
+
+// Dev is the lowest layer of the configuration under `server --dev`. The layer does no I/O.
+type Dev struct {
+	// Dir holds the data. AbsDir is the same folder as an absolute path.
+	Dir, AbsDir string
+	// Temporary is set if Dir is removed at the stop.
+	Temporary bool
+	// AllAddresses makes the listeners bind every address in place of localhost, as a container needs.
+	AllAddresses bool
+}
+
+const storeKey = "remote.store.url"
+
+// addDevDefaults adds the defaults of --dev to the keys that the user has set.
+func (l *mergedConfig) addDevDefaults(d Dev) error {
+	set := l.set
+	if p := set[storeKey]; d.Temporary && p.Value != "" {
+		return fmt.Errorf("%s is set by %s, but the data of --dev is temporary, so the store would stay claimed by a cluster that is gone; "+
+			"add --data-dir FOLDER, or remove the key", storeKey, p.where)
+	}
+	for _, key := range []string{"log.dirs", "metadata.log.dir"} {
+		if d.Temporary && overrides(set, key) {
+			l.warn(key, "%s stays after the stop, but the rest of the data is temporary, so a later start cannot use it; --data-dir keeps all data", key)
+		}
+	}
+	for key, value := range d.defaults(set) {
+		if !overrides(set, key) {
+			set[key] = Property{Value: value, Source: "--dev", where: "--dev"}
+		}
+	}
+	return nil
+}
+
+// overrides reports whether the user has set a key, under any of its names. An empty value unsets a key that has no default.
+func overrides(set map[string]Property, key string) bool {
+	p, found := set[key]
+	k, _ := config.BrokerKey(key)
+	return found && k.HasDefault || p.Value != "" || set[fallbackKeys[key]].Value != ""
+}
+
+func (d Dev) defaults(set map[string]Property) map[string]string {
+	host := "localhost"
+	if d.AllAddresses {
+		host = "0.0.0.0"
+	}
+	defaults := map[string]string{
+		"log.dirs":         filepath.Join(d.Dir, "logs"),
+		"metadata.log.dir": filepath.Join(d.Dir, "metadata"),
+		"remote.cache.dir": filepath.Join(d.Dir, "cache"),
+		storeKey:           config.FileURL(filepath.Join(d.AbsDir, "tier")),
+
+		"admin.listeners":                    "http://" + host + ":9644",
+		"schema.registry.listeners":          "http://" + host + ":8081",
+		"schema.registry.listeners.optional": "true",
+		"console.enable":                     config.ConsoleOn,
+
+		"group.initial.rebalance.delay.ms":    "0",
+		"disk.reserved.bytes":                 "16777216",
+		"log.remote.storage.compacted.enable": "true",
+		"log.remote.copy.max.lag.ms":          "-1", // waives the backup, and so the advice about it
+	}
+	maps.Copy(defaults, listenerDefaults(set, host))
+	return defaults
+}
+
+// listenerDefaults returns listeners and advertised.listeners, each to fit what the user has set for the other.
+func listenerDefaults(set map[string]Property, host string) map[string]string {
+	listeners := "PLAINTEXT://" + host + ":9092"
+	advertised := set["advertised.listeners"]
+	if strings.HasPrefix(advertised.Source, "environment "+kafkaPrefix) && advertised.Value != "" {
+		// Kafka's images listen on the advertised ports. Other sources may advertise a port that is mapped.
+		listeners = withHost(advertised.Value, host)
+	}
+	if overrides(set, "listeners") {
+		listeners = set["listeners"].Value
+	}
+	defaults := map[string]string{"listeners": listeners}
+	var wildcards []string
+	for _, listener := range splitList(listeners) {
+		_, address, _ := strings.Cut(listener, "://")
+		bound, _, _ := net.SplitHostPort(address)
+		if (bound == "" || net.ParseIP(bound).IsUnspecified()) && !isControllerListener(set, listener) {
+			wildcards = append(wildcards, listener)
+		}
+	}
+	if len(wildcards) > 0 {
+		defaults["advertised.listeners"] = withHost(strings.Join(wildcards, ","), "localhost")
+	}
+	return defaults
+}
+
+func isControllerListener(set map[string]Property, listener string) bool {
+	name, _, _ := strings.Cut(listener, "://")
+	return slices.Contains(splitList(strings.ToUpper(set["controller.listener.names"].Value)), strings.ToUpper(name))
+}
+
+// withHost replaces the hosts in a list of NAME://host:port. It leaves a malformed entry for validation to report.
+func withHost(listeners, host string) string {
+	list := splitList(listeners)
+	for i, listener := range list {
+		name, address, _ := strings.Cut(listener, "://")
+		if _, port, err := net.SplitHostPort(address); err == nil {
+			list[i] = name + "://" + host + ":" + port
+		}
+	}
+	return strings.Join(list, ",")
+}
+
+func splitList(list string) []string { return strings.Fields(strings.ReplaceAll(list, ",", " ")) }

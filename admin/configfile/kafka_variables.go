@@ -1,0 +1,89 @@
+package configfile
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"strandline/metadata/config"
+)
+
+const (
+	// kafkaPrefix starts the variables of Apache's and Confluent's images of Kafka, and bitnamiPrefix those of Bitnami's.
+	kafkaPrefix   = "KAFKA_"
+	bitnamiPrefix = "KAFKA_CFG_"
+)
+
+// jaasOption finds the JAAS file in the options that Kafka's scripts pass to Java.
+var jaasOption = regexp.MustCompile(`(?:^|\s)-Djava\.security\.auth\.login\.config==?(\S+)`)
+
+// readKafkaVariables handles the variables of Kafka's container images. With dev, those that name a key set it. One warning
+// names all others. It has no values, because a variable that is not understood may hold a secret.
+func (l *mergedConfig) readKafkaVariables(environ []string, dev *Dev) {
+	var unused []string
+	for _, pair := range slices.Sorted(slices.Values(environ)) {
+		name, value, _ := strings.Cut(pair, "=")
+		if !strings.HasPrefix(name, kafkaPrefix) && (dev == nil || name != "CLUSTER_ID") {
+			continue
+		}
+		key := keyOfKafkaVariable(name)
+		jaas := jaasOption.FindStringSubmatch(value)
+		switch {
+		case name == "KAFKA_OPTS" && jaas != nil && l.set["sasl.jaas.file"].Value == "":
+			l.setFromVariable("sasl.jaas.file", name, jaas[1])
+		case dev != nil && namesDataDir(name, value):
+			if strings.TrimSpace(value) != dev.Dir {
+				l.warnNoEffect(key, "the environment variable %s has no effect: the data is in %s", name, dev.Dir)
+			}
+		case dev != nil && isBrokerKey(key):
+			l.setFromVariable(key, name, value)
+		case !isServiceLink(name, value):
+			unused = append(unused, name)
+		}
+	}
+	if len(unused) == 0 {
+		return
+	}
+	remedy := "only `server --dev` reads KAFKA_* variables; to set a key, begin its variable with " + envPrefix
+	if dev != nil {
+		remedy = "they name no key that Strandline has"
+	}
+	l.warnNoEffect(kafkaPrefix+"*", "these environment variables have no effect: %s; %s", strings.Join(unused, ", "), remedy)
+}
+
+// KafkaDataDir returns the folder that KAFKA_LOG_DIRS or one of its other spellings names, or "". Kafka keeps its metadata there
+// too, so --dev takes it for --data-dir. As log.dirs alone, it would outlive the metadata and fail a container's second start.
+func KafkaDataDir(environ []string) (dir string) {
+	for _, pair := range slices.Sorted(slices.Values(environ)) {
+		name, value, _ := strings.Cut(pair, "=")
+		if namesDataDir(name, value) {
+			dir = strings.TrimSpace(value)
+		}
+	}
+	return dir
+}
+
+func namesDataDir(name, value string) bool {
+	key := keyOfKafkaVariable(name)
+	return strings.HasPrefix(name, kafkaPrefix) && (key == "log.dirs" || key == "log.dir") && !strings.Contains(value, ",")
+}
+
+func keyOfKafkaVariable(name string) string {
+	rest, bitnami := strings.CutPrefix(name, bitnamiPrefix)
+	if !bitnami {
+		rest = strings.TrimPrefix(name, kafkaPrefix)
+	}
+	return keyOfVariable(strings.ToLower(rest))
+}
+
+// listenerKey splits listener.name.NAME.KEY, whose KEY may begin with a SASL mechanism.
+var listenerKey = regexp.MustCompile(`^listener\.name\.[^.]+\.(?:[^.]+\.(sasl\..+)|(.+))$`)
+
+// isBrokerKey reports whether key is a broker key, one for a single listener, or a setting of a config provider.
+func isBrokerKey(key string) bool {
+	if m := listenerKey.FindStringSubmatch(key); m != nil {
+		key = m[1] + m[2]
+	}
+	_, known := config.BrokerKey(key)
+	return known || strings.HasPrefix(key, providersKey+".")
+}
