@@ -5,8 +5,6 @@ package deploy
 import (
 	"encoding/json"
 	"fmt"
-	"io"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -32,27 +30,7 @@ type composeService struct {
 	}
 }
 
-// composePublish forwards connections, as a published port does.
-func composePublish(t *testing.T, from, to string) {
-	l, err := net.Listen("tcp", from)
-	require.NoError(t, err)
-	t.Cleanup(func() { _ = l.Close() })
-	pipe := func(to, from net.Conn) {
-		_, _ = io.Copy(to, from)
-		_ = to.Close()
-	}
-	go func() {
-		for in, err := l.Accept(); err == nil; in, err = l.Accept() {
-			out, err := net.Dial("tcp", to)
-			if err != nil {
-				_ = in.Close()
-				continue
-			}
-			go pipe(in, out)
-			go pipe(out, in)
-		}
-	}()
-}
+func composePublish(t *testing.T, from, to string) { kit.Publish(t, from, to) }
 
 func TestCompose(t *testing.T) { composeUp(t, false) }
 
@@ -151,5 +129,52 @@ func composeUp(t *testing.T, secure bool) {
 	})
 	for _, server := range brokers {
 		require.NotRegexp(t, "level=ERROR|has no effect", server.output())
+	}
+}
+
+func TestDevelopmentCompose(t *testing.T) {
+	compose := deployTool(t, "docker-compose")
+	kit.Tool(t, "curl")
+	image, inside := imageIsolated(t)
+	if !inside {
+		return
+	}
+	var file struct{ Services map[string]composeService }
+	recipe := kit.Recipe(t, repoPath(t, "docs/development.md"), "Compose", "yaml")
+	text := boxShell(t, t.TempDir(), `echo "$2" >compose.yaml; "$1" -p dev config --format json`, compose, recipe)
+	require.NoError(t, json.Unmarshal([]byte(text), &file), text)
+	s := file.Services["kafka"]
+	require.Equal(t, image.Volume, s.Volumes[0].Target)
+	network := newBoxNetwork(t, "test")
+	broker := network.add(image)
+	network.names.Store("kafka.", broker.address)
+	broker.Cmd = s.Command
+	for key, value := range s.Environment {
+		broker.Env = append(broker.Env, key+"="+value)
+	}
+	for _, p := range s.Ports {
+		require.Equal(t, "127.0.0.1", p.HostIP, "nothing is open to other machines")
+		composePublish(t, p.HostIP+":"+p.Published, fmt.Sprintf("%s:%d", broker.address, p.Target))
+	}
+	server := broker.serve()
+	broker.awaitHealth(server)
+	require.Contains(t, boxShell(t, "", `echo hello | "$1" produce greetings
+		curl -fsS --noproxy localhost localhost:8081/subjects localhost:9644/topics`, image.Root+image.Entrypoint[0]), "greetings")
+	server.stop()
+	server = broker.serve()
+	broker.awaitHealth(server)
+	require.Equal(t, "hello\n", network.add(image).cli("", "consume greetings --exit-at-end -b kafka:19092"))
+	server.stop()
+
+	t.Log("without a variable, and with the folder of a file for Kafka")
+	for _, env := range [][]string{nil, {"KAFKA_LOG_DIRS=/var/lib/kafka/data"}} {
+		plain := network.add(image)
+		require.NoError(t, os.Chown(plain.Root+"/tmp", int(image.User.Uid), int(image.User.Gid))) // a box's root is read-only
+		plain.Cmd = []string{"server", "--dev"}
+		plain.Env = append(plain.Env, env...)
+		server = plain.serve()
+		plain.awaitHealth(server)
+		boxShell(t, "", `curl -fsS --noproxy "$1" "$1:9644/topics"`, plain.address)
+		server.stop()
 	}
 }

@@ -65,6 +65,8 @@ type Server struct {
 	Ready Ready
 	// Build is the binary of the next start; "" is that of this tree.
 	Build string
+	// Flags are further flags of the next start.
+	Flags []string
 	// CommandConfig is the file of client settings that CLI uses, if any.
 	CommandConfig string
 
@@ -160,7 +162,7 @@ func (s *Server) IgnoreHangUps() {
 
 // Args returns the command line that Start would run.
 func (s *Server) Args() []string {
-	args := []string{"server"}
+	args := append([]string{"server"}, s.Flags...)
 	for k, v := range s.set {
 		args = append(args, "--set", k+"="+v)
 	}

@@ -39,3 +39,41 @@ func TestCacheDirectoryAboveTheLogsLeavesThemAlone(t *testing.T) {
 	stdout, stderr, _ := s.CLI("", "consume", "t", "--exit-at-end")
 	require.Equal(t, "kept\n", stdout, stderr)
 }
+
+func TestAnUnusedStoreIsLeftAlone(t *testing.T) {
+	t.Parallel()
+	first := kit.Start(t, nil)
+	sh := shell{first, t}
+	sh.does("local\n", "produce", "t")
+	sh.does("", "topic", "delete", "t", "--wait")
+	sh.does("", "tier", "verify")
+	require.Contains(t, sh.does("", "health", "--admin", first.Admin), "tier off")
+	require.EqualValues(t, 1, first.Metric("strandline_remote_store_up"))
+	first.Restart(true)
+	require.NoDirExists(t, filepath.Join(first.Dir, "data"))
+
+	sh.does("", "topic", "create", "tiered", "--config", "remote.storage.enable=true")
+	sh.does("remote\n", "produce", "tiered")
+	sh.does("", "tier", "flush")
+	first.Restart(false)
+	sh.does("", "tier", "verify")
+	require.Zero(t, first.Stop())
+
+	// A new broker in the same working directory does not mind that store.
+	fresh := t.TempDir()
+	second := kit.New(t, first.Dir, map[string]string{
+		"log.dirs": filepath.Join(fresh, "logs"), "metadata.log.dir": filepath.Join(fresh, "metadata"), "remote.manifest.interval.ms": "100",
+	})
+	before := kit.Files(t, filepath.Join(first.Dir, "data"), "")
+	second.MustStart()
+	sh = shell{second, t}
+	sh.does("local\n", "produce", "t")
+	sh.does("", "cluster", "status", "--check")
+	require.NotContains(t, second.Log(), "level=ERROR")
+	require.Equal(t, before, kit.Files(t, filepath.Join(first.Dir, "data"), ""))
+
+	// It can still recover from there.
+	sh.does("", "topic", "delete", "t")
+	sh.does("", "tier", "recover", "--execute")
+	require.Equal(t, "remote\n", sh.does("", "consume", "tiered", "--exit-at-end"))
+}

@@ -105,6 +105,8 @@ var nightlyTests = table{
 		// Kafka's tool. The gate calls the same APIs in TestTxnCommands.
 		"TestKafkaTransactionsTool",
 	},
+	// This needs a virtual machine. The gate runs the fixtures in Go and Python.
+	"integration/process": {"TestJavaFixture"},
 	// These test a test, and need a build of their own.
 	"tiering/compaction": {"TestPlantedEarlyPurgeRevivesAKey", "TestPlantedDeposedLeaderSwaps"},
 }

@@ -1,0 +1,172 @@
+package process
+
+import (
+	"cmp"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"go.yaml.in/yaml/v3"
+
+	"strandline/integration/kit"
+)
+
+const developmentPage = "../../docs/development.md"
+
+// workshop is a folder in which a recipe runs, with the binary in its PATH.
+type workshop struct {
+	t        *testing.T
+	dir, tmp string
+	env      []string
+	groups   []int // of the processes that run has started
+}
+
+func newWorkshop(t *testing.T) *workshop {
+	t.Parallel()
+	w := &workshop{t: t, dir: t.TempDir(), tmp: t.TempDir()}
+	bin := t.TempDir()
+	for _, name := range []string{"strandline", "strandline_linux_amd64"} {
+		require.NoError(t, os.Symlink(kit.Binary(t), filepath.Join(bin, name)))
+	}
+	w.env = append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"), "TMPDIR="+w.tmp, "RELEASE=file://"+bin)
+	return w
+}
+
+// stopBrokers stops the brokers that a recipe has left in the background.
+func (w *workshop) stopBrokers() {
+	for _, group := range w.groups {
+		_ = syscall.Kill(-group, syscall.SIGTERM)
+	}
+	kit.Eventually(w.t, time.Minute, "the brokers have stopped", func() bool { return len(w.brokerFolders()) == 0 })
+}
+
+// onFreePorts moves a broker off the default ports, and returns its address.
+func (w *workshop) onFreePorts() string {
+	broker, admin := kit.FreeAddr(w.t), "http://"+kit.FreeAddr(w.t)
+	w.env = append(w.env, "STRANDLINE_LISTENERS=PLAINTEXT://"+broker, "STRANDLINE_BOOTSTRAP="+broker,
+		"STRANDLINE_ADMIN_LISTENERS="+admin, "STRANDLINE_ADMIN="+admin, "STRANDLINE_SCHEMA_REGISTRY_LISTENERS=http://127.0.0.1:0")
+	return broker
+}
+
+func (w *workshop) write(name, text string) string {
+	name = filepath.Join(w.dir, name)
+	require.NoError(w.t, os.WriteFile(name, []byte(text), 0o600))
+	return name
+}
+
+// run returns the output of a command that must succeed.
+func (w *workshop) run(name string, args ...string) string {
+	w.t.Helper()
+	log, err := os.CreateTemp(w.dir, "output")
+	require.NoError(w.t, err)
+	defer log.Close()
+	cmd := exec.Command(name, args...)
+	cmd.Dir, cmd.Env = w.dir, w.env
+	cmd.Stdout, cmd.Stderr = log, log
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	require.NoError(w.t, kit.StartChild(cmd))
+	w.groups = append(w.groups, cmd.Process.Pid)
+	err = cmd.Wait()
+	out, readErr := os.ReadFile(log.Name())
+	require.NoError(w.t, cmp.Or(err, readErr), "%s", out)
+	return string(out)
+}
+
+func (w *workshop) brokerFolders() []string {
+	folders, _ := filepath.Glob(filepath.Join(w.tmp, "strandline-dev-*"))
+	return folders
+}
+
+func TestGoFixture(t *testing.T) {
+	w := newWorkshop(t)
+	file := w.write("fixture_test.go", `package fixture
+
+import ("encoding/json"; "os"; "os/exec"; "path/filepath"; "strings"; "testing")
+
+func TestTwoAtOnce(t *testing.T) {
+	for _, bootstrap := range []string{startKafka(t), startKafka(t)} {
+		if out, err := exec.Command("strandline", "topic", "create", "t", "-b", bootstrap).CombinedOutput(); err != nil {
+			t.Fatalf("%v: %s", err, out)
+		}
+	}
+}
+`+kit.Recipe(t, developmentPage, "Fixtures", "go"))
+	require.Contains(t, w.run("go", "test", "-vet=off", "-count=1", "-v", file), "--- PASS: TestTwoAtOnce")
+	require.Empty(t, w.brokerFolders())
+}
+
+func TestPythonFixture(t *testing.T) {
+	python := kit.DebianPythonKafka(t)
+	w := newWorkshop(t)
+	require.Contains(t, w.run(python, "-c", kit.Recipe(t, developmentPage, "Fixtures", "python")+`
+from kafka import KafkaProducer
+with kafka() as first, kafka() as second:
+    for bootstrap in first, second:
+        producer = KafkaProducer(bootstrap_servers=bootstrap, api_version=(2, 5, 0))
+        print("offset", producer.send("t", b"x").get(60).offset)
+        producer.close()
+`), "offset 0\noffset 0\n")
+	require.Empty(t, w.brokerFolders())
+}
+
+func TestJavaFixture(t *testing.T) {
+	w := newWorkshop(t)
+	source := w.write("UsesFixture.java", "import org.apache.kafka.clients.producer.*;\n"+kit.Recipe(t, developmentPage, "Fixtures", "java")+`
+public class UsesFixture {
+    public static void main(String[] args) throws Exception {
+        var text = new org.apache.kafka.common.serialization.StringSerializer();
+        try (var kafka = new DevKafka();
+             var producer = new KafkaProducer<>(java.util.Map.<String, Object>of("bootstrap.servers", kafka.bootstrap), text, text)) {
+            System.out.println("offset " + producer.send(new ProducerRecord<>("t", "x")).get().offset());
+        }
+    }
+}`)
+	require.Contains(t, w.run(kit.Tool(t, "java"), kit.JavaClass(t, source)...), "offset 0\n")
+	require.Empty(t, w.brokerFolders())
+}
+
+func TestCIJobRecipe(t *testing.T) {
+	kit.Tool(t, "curl")
+	w := newWorkshop(t)
+	defer w.stopBrokers()
+	w.onFreePorts()
+	w.env = append(w.env, "RUNNER_TEMP="+t.TempDir())
+	w.write("Makefile", "test:\n\t@strandline topic list --long\n")
+	var workflow struct {
+		Jobs map[string]struct{ Steps []struct{ Run string } }
+	}
+	require.NoError(t, yaml.Unmarshal([]byte(kit.Recipe(t, developmentPage, "A CI job", "yaml")), &workflow))
+	out := ""
+	for _, step := range workflow.Jobs["test"].Steps {
+		if step.Run != "" {
+			out = w.run("bash", "-e", "-c", step.Run)
+		}
+	}
+	require.Regexp(t, `orders +3 `, out)
+}
+
+// dockerStandIn runs the container's commands on this machine, with ./container as its /tmp.
+const dockerStandIn = `mkdir container
+docker() {
+  case $1 in
+  run) while [ "$1" != server ]; do shift; done; strandline "${@/#\/tmp/container}" >&2 & echo id ;;
+  port) echo "$MAPPED" ;;
+  cp) cp "$2" "${3/#id:\/tmp/container}" ;;
+  exec) shift 2; "$@" ;;
+  esac
+}
+`
+
+func TestMappedPortRecipe(t *testing.T) {
+	w := newWorkshop(t)
+	defer w.stopBrokers()
+	mapped := kit.Publish(t, "127.0.0.1:0", w.onFreePorts())
+	w.env = append(w.env, "MAPPED="+mapped)
+	recipe := kit.Recipe(t, developmentPage, "A port that is mapped after the start", "sh")
+	out := w.run("bash", "-e", "-c", dockerStandIn+recipe+`strandline cluster status -b "$bootstrap"`)
+	require.Regexp(t, `active .* `+mapped, out)
+}
