@@ -159,7 +159,7 @@ func TestDevelopmentCompose(t *testing.T) {
 	server := broker.serve()
 	broker.awaitHealth(server)
 	require.Contains(t, boxShell(t, "", `echo hello | "$1" produce greetings
-		curl -fsS --noproxy localhost localhost:8081/subjects localhost:9644/topics`, image.Root+image.Entrypoint[0]), "greetings")
+		curl -fsS --noproxy localhost localhost:8081/subjects localhost:9644/console/topics`, image.Root+image.Entrypoint[0]), "greetings")
 	server.stop()
 	server = broker.serve()
 	broker.awaitHealth(server)
@@ -174,7 +174,7 @@ func TestDevelopmentCompose(t *testing.T) {
 		plain.Env = append(plain.Env, env...)
 		server = plain.serve()
 		plain.awaitHealth(server)
-		boxShell(t, "", `curl -fsS --noproxy "$1" "$1:9644/topics"`, plain.address)
+		boxShell(t, "", `curl -fsS --noproxy "$1" "$1:9644/console/topics"`, plain.address)
 		server.stop()
 	}
 }

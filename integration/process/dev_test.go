@@ -53,7 +53,7 @@ func TestDevServesEverythingAndLeavesNothing(t *testing.T) {
 	}
 	sh.does("hello\n", "produce", "t")
 	require.NotRegexp(t, "would lose|not covered", sh.does("", "tier", "status"))
-	code, page := s.Get("/tier")
+	code, page := s.Get("/console/tier")
 	require.Equal(t, http.StatusOK, code)
 	require.NotContains(t, page, "backup")
 	sh.does("", "tier", "flush", "t")

@@ -60,8 +60,7 @@ func Command(version, commit string, console func() *httpauth.Pages) *cobra.Comm
 			if checkConfig {
 				return AsExitError(printConfig(src))
 			}
-			p := serve.Process{Command: os.Args[0], Version: version, Commit: commit, Stdout: os.Stdout, Stderr: os.Stderr, Console: console()}
-			return AsExitError(runServer(cmd.Context(), src, awaited, p))
+			return AsExitError(runServer(cmd.Context(), src, awaited, version, commit, console()))
 		},
 	}
 	f := cmd.Flags()
@@ -93,7 +92,7 @@ func AsExitError(err error) error {
 
 // runServer serves until ctx ends or SIGHUP arrives. A closing terminal can send SIGHUP twice, so it never cuts a stop short.
 // It first waits for the file awaited, if that is not "".
-func runServer(ctx context.Context, src configfile.Sources, awaited string, p serve.Process) error {
+func runServer(ctx context.Context, src configfile.Sources, awaited, version, commit string, console *httpauth.Pages) error {
 	if !signal.Ignored(syscall.SIGHUP) { // a handler would undo nohup
 		hungUp, stop := signal.NotifyContext(ctx, syscall.SIGHUP)
 		defer stop()
@@ -118,8 +117,7 @@ func runServer(ctx context.Context, src configfile.Sources, awaited string, p se
 	}
 	background.Enable()
 	go background.TrimMemory(ctx.Done())
-	p.Stop = ctx.Done()
-	return serve.Run(src, p)
+	return serve.Run(src, serve.Process{Command: os.Args[0], Version: version, Commit: commit, Stdout: os.Stdout, Stderr: os.Stderr, Stop: ctx.Done(), Console: console})
 }
 
 func printConfig(src configfile.Sources) error {
