@@ -5,6 +5,7 @@ import (
 	"compress/gzip"
 	"encoding/binary"
 	"encoding/json"
+	"errors"
 	"fmt"
 
 	"strandline/tiering/manifest"
@@ -38,8 +39,13 @@ func Encode[T Snapshot | Offsets](content *T) ([]byte, error) {
 	return binary.BigEndian.AppendUint32(out.Bytes(), objstore.CRC32C(out.Bytes())), nil
 }
 
-// Decode parses a backup object written by Encode. key is used only in error messages.
+// Decode parses and checks a backup object written by Encode. key is used only in error messages.
 func Decode[T Snapshot | Offsets](key string, b []byte) (*T, error) {
+	return decode[T](key, b, func(int64) error { return nil })
+}
+
+// decode is Decode, with the reserve of unpack.
+func decode[T Snapshot | Offsets](key string, b []byte, reserve func(int64) error) (*T, error) {
 	end := len(b) - checksumBytes
 	switch {
 	case end < objectHeaderBytes || string(b[:len(magic)]) != magic:
@@ -50,12 +56,18 @@ func Decode[T Snapshot | Offsets](key string, b []byte) (*T, error) {
 		return nil, fmt.Errorf("%q has format %d, this release knows %d: %w", key, b[len(magic)], shareGroupFormatVersion, manifest.ErrVersion)
 	}
 	content := new(T)
-	packed, err := gzip.NewReader(bytes.NewReader(b[objectHeaderBytes:end]))
+	text, err := unpack(b[objectHeaderBytes:end], reserve)
+	if errors.Is(err, errBackupsTooLarge) {
+		return nil, err
+	}
 	if err == nil {
-		err = json.NewDecoder(packed).Decode(content)
+		err = json.Unmarshal(text, content)
+	}
+	if err == nil {
+		err = any(content).(interface{ check() error }).check()
 	}
 	if err != nil {
-		return nil, &manifest.CorruptError{Key: key, Position: objectHeaderBytes, Reason: err.Error()}
+		return nil, &manifest.CorruptError{Key: key, Position: objectHeaderBytes, Reason: fmt.Sprintf("%.300s", err)}
 	}
 	return content, nil
 }

@@ -3,8 +3,10 @@ package backup
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
+	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
 
@@ -16,13 +18,36 @@ import (
 const (
 	objectBytesMax     = 256 << 20
 	concurrentReadsMax = 16
+	// readBytesMax bounds the memory that all objects of one Read take, packed and decoded.
+	readBytesMax = 4 * decodedBytesMax
 )
+
+var errBackupsTooLarge = fmt.Errorf("the snapshots and group offsets in the store expand to more than %d GiB; "+
+	"move those that are not needed, such as the oldest generations, out of the backup/ folder", readBytesMax>>30)
+
+// reader is the state of one Read.
+type reader struct {
+	store    objstore.Store
+	layout   manifest.Layout
+	sizes    map[ObjectName]int64 // as listed; may be nil
+	reserved atomic.Int64
+}
+
+// reserve counts the memory that an object is about to take. Damaged objects count too, which bounds the time that they cost.
+func (r *reader) reserve(key string, n int64) error {
+	if r.reserved.Add(n) > readBytesMax {
+		return fmt.Errorf("read %q: %w", key, errBackupsTooLarge)
+	}
+	return nil
+}
 
 // Backup holds the metadata snapshot and the group offsets that one cluster wrote while it owned the store.
 type Backup struct {
 	Generation uint64
 	// Snapshot is nil if none is intact.
 	Snapshot *Snapshot
+	// SnapshotKey is the key of Snapshot's object.
+	SnapshotKey string
 	// Offsets holds the newest intact backup of each partition of __consumer_offsets.
 	Offsets []*Offsets
 	// Damaged lists the unreadable objects that were skipped.
@@ -40,12 +65,14 @@ type DamagedObject struct {
 
 // Read returns the backup of each cluster that has owned the location, most recent owner first.
 func Read(ctx context.Context, store objstore.Store, l manifest.Layout) ([]Backup, error) {
+	r := &reader{store: store, layout: l, sizes: map[ObjectName]int64{}}
 	names := map[uint64]map[Series][]ObjectName{}
 	for info, err := range store.List(ctx, Prefix(l), "") {
 		if err != nil {
 			return nil, err
 		}
 		if n, ok := ParseKey(l, info.Key); ok {
+			r.sizes[n] = info.Bytes
 			if names[n.Generation] == nil {
 				names[n.Generation] = map[Series][]ObjectName{}
 			}
@@ -54,7 +81,7 @@ func Read(ctx context.Context, store objstore.Store, l manifest.Layout) ([]Backu
 	}
 	var all []Backup
 	for _, generation := range slices.Backward(slices.Sorted(maps.Keys(names))) {
-		b, err := readBackupOfOwner(ctx, store, l, names[generation])
+		b, err := r.readBackupOfOwner(ctx, names[generation])
 		if err != nil {
 			return nil, err
 		}
@@ -76,16 +103,19 @@ func LastWriter(ctx context.Context, store objstore.Store, l manifest.Layout) (l
 	return location.Owner{}, err
 }
 
-func readBackupOfOwner(ctx context.Context, store objstore.Store, l manifest.Layout, names map[Series][]ObjectName) (b Backup, _ error) {
+func (r *reader) readBackupOfOwner(ctx context.Context, names map[Series][]ObjectName) (b Backup, _ error) {
 	offsets, damaged := make([]*Offsets, len(names)), make([][]DamagedObject, len(names))
 	reads, ctx := errgroup.WithContext(ctx)
 	reads.SetLimit(concurrentReadsMax)
 	for i, series := range slices.Sorted(maps.Keys(names)) {
 		reads.Go(func() (err error) {
 			if series == SnapshotSeries {
-				b.Snapshot, damaged[i], err = readNewestIntactObject[Snapshot](ctx, store, l, names[series])
+				b.Snapshot, damaged[i], err = readNewestIntactObject[Snapshot](ctx, r, names[series])
+				if b.Snapshot != nil {
+					b.SnapshotKey = names[series][len(names[series])-1-len(damaged[i])].Key(r.layout)
+				}
 			} else {
-				offsets[i], damaged[i], err = readNewestIntactObject[Offsets](ctx, store, l, names[series])
+				offsets[i], damaged[i], err = readNewestIntactObject[Offsets](ctx, r, names[series])
 			}
 			return err
 		})
@@ -96,19 +126,31 @@ func readBackupOfOwner(ctx context.Context, store objstore.Store, l manifest.Lay
 }
 
 // readNewestIntactObject returns the newest intact object of a series, and the damaged objects after it (B1).
-func readNewestIntactObject[T Snapshot | Offsets](ctx context.Context, store objstore.Store, l manifest.Layout, series []ObjectName) (content *T, damaged []DamagedObject, _ error) {
+func readNewestIntactObject[T Snapshot | Offsets](ctx context.Context, r *reader, series []ObjectName) (_ *T, damaged []DamagedObject, _ error) {
 	for _, n := range slices.Backward(series) {
-		data, err := objstore.ReadAll(ctx, store, n.Key(l), objectBytesMax)
-		if err == nil {
-			content, err = Decode[T](n.Key(l), data)
-		}
+		content, err := readObject[T](ctx, r, n)
 		if !errors.Is(err, manifest.ErrCorrupt) && !errors.Is(err, objstore.ErrNotFound) {
 			for i := range damaged {
 				damaged[i].Replaced = true
 			}
 			return content, damaged, err
 		}
-		damaged = append(damaged, DamagedObject{ObjectName: n, Key: n.Key(l), Err: err})
+		damaged = append(damaged, DamagedObject{ObjectName: n, Key: n.Key(r.layout), Err: err})
 	}
 	return nil, damaged, nil
+}
+
+func readObject[T Snapshot | Offsets](ctx context.Context, r *reader, n ObjectName) (*T, error) {
+	key := n.Key(r.layout)
+	if r.sizes[n] > objectBytesMax {
+		return nil, &manifest.CorruptError{Key: key, Position: objectBytesMax, Reason: objstore.ErrTooLarge.Error()}
+	}
+	if err := r.reserve(key, r.sizes[n]); err != nil {
+		return nil, err
+	}
+	data, err := objstore.ReadAll(ctx, r.store, key, objectBytesMax)
+	if err != nil {
+		return nil, err
+	}
+	return decode[T](key, data, func(bytes int64) error { return r.reserve(key, bytes) })
 }

@@ -382,13 +382,13 @@ func (k *Writer) loadStoredBackupVersions(ctx context.Context, layout manifest.L
 	}
 	last := s.names[max(0, len(s.names)-1):]
 	if first.Series == SnapshotSeries {
-		c, _, err := readNewestIntactObject[Snapshot](ctx, k.cfg.Store, layout, last)
+		c, _, err := readNewestIntactObject[Snapshot](ctx, &reader{store: k.cfg.Store, layout: layout}, last)
 		if c != nil {
 			s.sum, s.access = contentOf(c, &c.CreatedMs, false).sum, c.Access
 		}
 		return err
 	}
-	c, _, err := readNewestIntactObject[Offsets](ctx, k.cfg.Store, layout, last)
+	c, _, err := readNewestIntactObject[Offsets](ctx, &reader{store: k.cfg.Store, layout: layout}, last)
 	if c != nil {
 		s.sum = contentOf(c, &c.CreatedMs, false).sum
 	}

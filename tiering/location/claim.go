@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -51,7 +52,8 @@ func DecodeClaim(key string, b []byte) (Claim, error) {
 	switch {
 	case c.Format > formatVersion:
 		return Claim{}, fmt.Errorf("%q has format %d, this release knows %d: %w", key, c.Format, formatVersion, manifest.ErrVersion)
-	case c.Format != formatVersion, c.ClusterID == "", c.Number == 0, c.Incarnation == "":
+	case c.Format != formatVersion, c.ClusterID == "", c.Number == 0, c.Number > manifest.CounterMax, c.Incarnation == "",
+		c.IntervalMs < 0, c.IntervalMs > math.MaxInt32: // such an interval could cancel the wait before a takeover
 		return Claim{}, &manifest.CorruptError{Key: key, Reason: "not a claim object"}
 	}
 	return c, nil

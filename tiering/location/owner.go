@@ -47,7 +47,7 @@ func DecodeOwner(key string, b []byte) (Owner, error) {
 	switch {
 	case o.Format > formatVersion:
 		return Owner{}, fmt.Errorf("%q has format %d, this release knows %d: %w", key, o.Format, formatVersion, manifest.ErrVersion)
-	case o.Format != formatVersion, o.ClusterID == "", o.Generation == 0,
+	case o.Format != formatVersion, o.ClusterID == "", o.Generation == 0, o.Generation > manifest.CounterMax,
 		objstore.ValidateKey(o.LocationID) != nil, strings.Contains(o.LocationID, "/"):
 		return Owner{}, &manifest.CorruptError{Key: key, Reason: "not an owner object"}
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"strandline/internal/cluster"
+	"strandline/tiering/objstore"
 )
 
 const (
@@ -246,13 +247,12 @@ func (d *decoder) bytes(n int) []byte {
 	return b
 }
 
-func (d *decoder) string() string { return string(d.bytes(d.count(1))) }
+func (d *decoder) string() string { return string(d.bytes(d.count(1, len(d.b)))) }
 func (d *decoder) id() [16]byte   { return [16]byte(d.bytes(16)) }
 
-// count reads the length of a list whose elements have at least elementBytes each.
-func (d *decoder) count(elementBytes int) int {
-	n := int(d.uvarintMax(uint64((len(d.b) - d.pos) / elementBytes)))
-	return n
+// count reads the length of a list of at most limit elements, which have at least elementBytes each.
+func (d *decoder) count(elementBytes, limit int) int {
+	return int(d.uvarintMax(uint64(min(limit, (len(d.b)-d.pos)/elementBytes))))
 }
 
 func (d *decoder) end() error {
@@ -286,7 +286,7 @@ func Decode(key string, b []byte) (*Manifest, error) {
 		}
 	}
 	last := ""
-	for i, n := 0, d.count(2); i < n && d.err == nil; i++ {
+	for i, n := 0, d.count(2, ConfigsMax); i < n && d.err == nil; i++ {
 		k, v := d.string(), d.string()
 		if m.Configs == nil {
 			m.Configs = make(map[string]string)
@@ -296,7 +296,7 @@ func Decode(key string, b []byte) (*Manifest, error) {
 		}
 		m.Configs[k], last = v, k
 	}
-	for i, n := 0, d.count(6); i < n && d.err == nil; i++ {
+	for i, n := 0, d.count(6, runsMax); i < n && d.err == nil; i++ {
 		m.Runs = append(m.Runs, RunRef{
 			Key: d.string(), Base: cluster.Offset(d.varint()), End: cluster.Offset(d.varint()),
 			Count: int32(d.uvarintMax(math.MaxInt32)), Bytes: d.nonNegative(), CRC32C: uint32(d.uvarintMax(math.MaxUint32)),
@@ -329,7 +329,7 @@ func (d *decoder) segments() []Segment {
 	var list []Segment
 	var end cluster.Offset
 	key := ""
-	for i, n := 0, d.count(encodedSegmentEntryBytesMin); i < n && d.err == nil; i++ {
+	for i, n := 0, d.count(encodedSegmentEntryBytesMin, segmentsMax); i < n && d.err == nil; i++ {
 		var s Segment
 		s.ID = d.id()
 		s.Base = end + cluster.Offset(d.varint())
@@ -342,6 +342,9 @@ func (d *decoder) segments() []Segment {
 		rest := d.string()
 		if s.Key = key[:shared] + rest; commonPrefixLen(key, s.Key) != shared {
 			d.fail("key is not in its shortest form")
+		}
+		if len(s.Key) > objstore.MaxKeyBytes { // every later key could repeat it
+			d.fail("key is too long")
 		}
 		o := &s.Object
 		o.FormatVersion = int16(d.uvarintMax(math.MaxInt16))

@@ -81,7 +81,7 @@ func (l Layout) Relocate(key string) string {
 func SegmentBase(key string) (cluster.Offset, bool) {
 	digits, _, _ := strings.Cut(path.Base(key), "-")
 	base, err := strconv.ParseInt(digits, 10, 64)
-	return cluster.Offset(base), err == nil && strings.HasSuffix(key, SegmentSuffix)
+	return cluster.Offset(base), err == nil && base <= CounterMax && strings.HasSuffix(key, SegmentSuffix)
 }
 
 func partitionHashPrefix(tp cluster.TopicPartition) string {
@@ -150,11 +150,11 @@ func (l Layout) ParseKey(key string) (cluster.TopicPartition, ObjectKind, bool) 
 	}
 	id, err := cluster.ParseUUID(parts[1])
 	n, err2 := strconv.ParseInt(parts[2], 10, 32)
-	if err != nil || err2 != nil {
+	if err != nil || err2 != nil || n < 0 || n >= PartitionsMax {
 		return tp, OtherObject, false
 	}
 	tp = cluster.TopicPartition{Topic: cluster.TopicID(id), Partition: int32(n)}
-	if partitionHashPrefix(tp) != parts[0] {
+	if partitionHashPrefix(tp) != parts[0] || id.String() != parts[1] || strconv.FormatInt(n, 10) != parts[2] {
 		return tp, OtherObject, false
 	}
 	switch name := parts[3]; {

@@ -162,9 +162,18 @@ func (w Writer) Latest(ctx context.Context, tp cluster.TopicPartition) (*Manifes
 	return w.Read(ctx, list[len(list)-1].Key)
 }
 
-// Read downloads and decodes a manifest. It rewrites the keys in Runs to use the store's current prefix.
-func (w Writer) Read(ctx context.Context, key string) (*Manifest, error) {
+func (w Writer) download(ctx context.Context, key string) ([]byte, error) {
 	b, err := objstore.ReadAll(ctx, w.Store, key, manifestBytesMax)
+	if errors.Is(err, objstore.ErrTooLarge) {
+		return nil, &CorruptError{key, manifestBytesMax, objstore.ErrTooLarge.Error()}
+	}
+	return b, err
+}
+
+// Read downloads, decodes and checks a manifest. It rewrites the keys in Runs to use the store's current prefix.
+// Content that no broker writes, such as another partition's key, is ErrCorrupt.
+func (w Writer) Read(ctx context.Context, key string) (*Manifest, error) {
+	b, err := w.download(ctx, key)
 	if err != nil {
 		return nil, err
 	}
@@ -174,6 +183,9 @@ func (w Writer) Read(ctx context.Context, key string) (*Manifest, error) {
 	}
 	for i := range m.Runs {
 		m.Runs[i].Key = w.Layout.Relocate(m.Runs[i].Key)
+	}
+	if err := w.Layout.checkManifest(key, m); err != nil {
+		return nil, &CorruptError{key, 0, err.Error()}
 	}
 	return m, nil
 }
@@ -202,7 +214,7 @@ func (w Writer) LiveSegments(ctx context.Context, m *Manifest) iter.Seq2[Segment
 }
 
 func (w Writer) readRun(ctx context.Context, m *Manifest, ref RunRef) (*Run, error) {
-	b, err := objstore.ReadAll(ctx, w.Store, ref.Key, manifestBytesMax)
+	b, err := w.download(ctx, ref.Key)
 	if err != nil {
 		return nil, err
 	}
@@ -210,8 +222,11 @@ func (w Writer) readRun(ctx context.Context, m *Manifest, ref RunRef) (*Run, err
 		return nil, &CorruptError{ref.Key, 0, "not the run that the manifest names"}
 	}
 	run, err := DecodeRun(ref.Key, b)
-	if err == nil && run.Partition != m.Partition {
-		err = &CorruptError{ref.Key, 0, "run of another partition"}
+	if err != nil {
+		return nil, err
 	}
-	return run, err
+	if err := w.Layout.checkRun(m.Partition, ref, run); err != nil {
+		return nil, &CorruptError{ref.Key, 0, err.Error()}
+	}
+	return run, nil
 }

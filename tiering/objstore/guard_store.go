@@ -299,6 +299,10 @@ func (g *Guard) List(ctx context.Context, prefix, after string) iter.Seq2[Info, 
 				yield(Info{}, err)
 				return
 			}
+			if len(page) == listPageSize && page[len(page)-1].Key <= after {
+				yield(Info{}, fmt.Errorf("list %q: the store repeats the keys up to %q, so the listing would never end", prefix, after))
+				return
+			}
 			for _, info := range page {
 				if !yield(info, nil) {
 					return

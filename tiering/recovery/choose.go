@@ -26,6 +26,8 @@ type foundTopic struct {
 	own       map[string]string
 	clusterID string
 	described bool
+	// ownSource names the object that own comes from.
+	ownSource string
 	// seenMs is when the topic was last known to exist, and deletedMs is 0 unless it was deleted.
 	seenMs, deletedMs int64
 	// deletedEpoch is the topic's highest leader epoch at its last deletion.
@@ -52,9 +54,10 @@ func (p *planner) findTopics() []*foundTopic {
 	for id := range v.topics {
 		find(id)
 	}
-	takeDeleted := func(clusterID string, id cluster.TopicID, d image.DeletedTopic) {
+	takeDeleted := func(source, clusterID string, id cluster.TopicID, d image.DeletedTopic) {
 		if t := all[id]; t != nil {
 			t.own = d.Configs
+			t.ownSource = source
 			t.Replication = d.Replication
 			t.TieredByDefault = d.TieredByDefault
 			t.clusterID = clusterID
@@ -69,15 +72,15 @@ func (p *planner) findTopics() []*foundTopic {
 				find(cluster.TopicID(b.Snapshot.Topics[n].ID)).mergeSnapshot(b, &b.Snapshot.Topics[n])
 			}
 			for id, d := range b.Snapshot.Deleted {
-				takeDeleted(b.Snapshot.ClusterID, cluster.TopicID(id), d)
+				takeDeleted(b.SnapshotKey, b.Snapshot.ClusterID, cluster.TopicID(id), d)
 			}
 		}
 	}
 	for id, d := range v.img.DeletedTopics() {
-		takeDeleted(v.img.ClusterID(), id, d)
+		takeDeleted("this cluster's metadata", v.img.ClusterID(), id, d)
 	}
 	for id, partitions := range v.topics {
-		find(id).mergePartitions(partitions)
+		find(id).mergePartitions(v.layout, partitions)
 	}
 	for _, d := range v.deleted {
 		t := find(d.Topic)
@@ -119,6 +122,7 @@ func (t *foundTopic) mergeSnapshot(b *backup.Backup, saved *backup.Topic) {
 	t.Partitions = saved.Partitions
 	t.Replication = saved.Replication
 	t.own = saved.Configs
+	t.ownSource = b.SnapshotKey
 	t.TieredByDefault = saved.TieredByDefault
 	t.clusterID = b.Snapshot.ClusterID
 	t.described = true
@@ -126,7 +130,7 @@ func (t *foundTopic) mergeSnapshot(b *backup.Backup, saved *backup.Topic) {
 
 // mergePartitions updates t from its partitions' manifests and footers. A manifest newer than the snapshot overrides
 // the configs.
-func (t *foundTopic) mergePartitions(partitions map[int32]*scannedPartition) {
+func (t *foundTopic) mergePartitions(l manifest.Layout, partitions map[int32]*scannedPartition) {
 	for n, p := range partitions {
 		t.Name = cmp.Or(t.Name, p.name)
 		t.Partitions = max(t.Partitions, n+1)
@@ -150,6 +154,7 @@ func (t *foundTopic) mergePartitions(partitions map[int32]*scannedPartition) {
 	}
 	if m := t.manifest; m != nil && (!t.described || m.CreatedMs > t.seenMs) {
 		t.own = m.Configs
+		t.ownSource = l.ManifestKey(m.Partition, m.Version)
 		t.clusterID = m.ClusterID
 		t.seenMs = max(t.seenMs, m.CreatedMs)
 	}

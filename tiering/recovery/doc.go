@@ -49,6 +49,8 @@
 //     difference. A new topic config is carried unless inherited.go lists it.
 //   - V13 A recovery gives an object to the sweeper only if a later rewrite covers it, that
 //     rewrite was read whole, and the partition has lost nothing.
+//   - V14 The store is outside input. An object with impossible content counts as damaged, or
+//     stops the plan, and is named. The decoders have most of the checks, and outside.go the rest.
 //
 // Goroutines: a Checkpointer and a Guard have one until Close. Run has a bounded number that end
 // with it, and so has each run of a Service.

@@ -73,6 +73,7 @@ func newPlan(v *storeScan, r Request, b config.Broker, store string) *planner {
 	p.plan.Whole = p.recoversAll
 	p.findEarlierBackups()
 	p.chooseTopics()
+	p.checkPartitionCounts()
 	var unrecovered savedSettings
 	if p.inherits {
 		unrecovered = p.unrecoveredSettings()
@@ -149,6 +150,7 @@ func (p *planner) planTopic(t *foundTopic) {
 		p.warn(newFinding("topic-returns-empty", t.Name), "%s returns empty: it was not tiered, or nothing of it was uploaded", t.Name)
 	}
 	if t.existing == nil {
+		p.dropInvalidConfigs(t)
 		out.Replication, out.Differences = p.planConfigs(t)
 	}
 	if t.existing == nil && !t.described && t.manifest == nil && t.Name != cluster.SchemasTopic {

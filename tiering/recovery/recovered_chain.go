@@ -47,7 +47,7 @@ func (p *scannedPartition) buildSegmentChain() recoveredChain {
 	var usable []candidateSegment
 	for key, c := range p.found {
 		// Skip an object that a former owner finished uploading after a takeover: its epoch is far below the manifest's.
-		superseded := c.rank != inManifestRank && p.manifest != nil && c.LeaderEpoch+leaderEpochGap/2 < p.manifest.LeaderEpoch
+		superseded := c.rank != inManifestRank && p.manifest != nil && c.LeaderEpoch+leaderEpochGap/2 < p.manifest.WriterEpoch()
 		if p.sizes[key] == c.Object.ObjectBytes && !superseded {
 			usable = append(usable, c)
 		}

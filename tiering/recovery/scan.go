@@ -31,6 +31,7 @@ const concurrentPartitionsMax = 32
 // storeScan holds the input of a recovery plan: the store's contents and this cluster's metadata.
 type storeScan struct {
 	owner   location.Owner
+	layout  manifest.Layout
 	backups []backup.Backup // the latest first
 	img     *image.Image
 	deleted []catalog.DeletedTopic
@@ -58,7 +59,7 @@ func (s *Service) scanStore(ctx context.Context, j *job, owner location.Owner, t
 	names := j.Names
 	j.beginStep("listing the store", 0)
 	w := s.writer(owner)
-	v := &storeScan{owner: owner, topics: map[cluster.TopicID]map[int32]*scannedPartition{}}
+	v := &storeScan{owner: owner, layout: w.Layout, topics: map[cluster.TopicID]map[int32]*scannedPartition{}}
 	v.limits = moves.ReplicaLimits{cluster.BrokerID(s.cfg.Broker.NodeID): s.cfg.ReplicaLimit()}
 	err := v.list(ctx, w, j)
 	if err == nil {
@@ -116,7 +117,7 @@ func (v *storeScan) list(ctx context.Context, w manifest.Writer, j *job) error {
 				if err != nil {
 					return err
 				}
-				if tp, kind, _ := w.Layout.ParseKey(info.Key); kind != manifest.OtherObject {
+				if tp, kind, _ := w.Layout.ParseKey(info.Key); kind != manifest.OtherObject && !tp.Topic.IsZero() {
 					mu.Lock()
 					v.partition(tp).sizes[info.Key] = info.Bytes
 					mu.Unlock()
@@ -181,6 +182,9 @@ func (p *scannedPartition) readObjects(ctx context.Context, w manifest.Writer, k
 	for p.recoveredChain = p.buildSegmentChain(); len(p.segments) > 0; p.recoveredChain = p.buildSegmentChain() {
 		last := p.segments[len(p.segments)-1]
 		x, err := segmentobject.ReadIndex(ctx, w.Store, last.Key, last.Object)
+		if err == nil {
+			err = checkIndex(w.Layout, p.tp, last.Key, x)
+		}
 		if err == nil {
 			p.producer = highestProducerID(x)
 			break

@@ -91,6 +91,9 @@ func (s *storedPartition) readFooters(ctx context.Context, w manifest.Writer, kn
 			continue
 		}
 		x, err := segmentobject.OpenIndex(ctx, w.Store, key, size)
+		if err == nil {
+			err = checkIndex(w.Layout, s.tp, key, x)
+		}
 		if err != nil {
 			if err := s.recordAndIgnoreDamageError(err); err != nil {
 				return err
@@ -117,7 +120,7 @@ func (s *storedPartition) readFooters(ctx context.Context, w manifest.Writer, kn
 // leaderEpoch returns the highest leader epoch in the partition's manifest and the given segments.
 func (s *storedPartition) leaderEpoch(segments []request.RestoredSegment) (highest cluster.LeaderEpoch) {
 	if s.manifest != nil {
-		highest = s.manifest.LeaderEpoch
+		highest = max(highest, s.manifest.WriterEpoch())
 	}
 	for _, seg := range segments {
 		highest = max(highest, seg.LeaderEpoch, seg.Object.LastEpoch)

@@ -29,6 +29,9 @@ const (
 	// maxFooterBytes is a sanity limit on the footer's size; no real segment reaches it.
 	maxFooterBytes = 16 << 20
 	minChunkBytes  = 4 << 10
+	// Readers hold a chunk or an index in memory. The largest real index is that of a 2 GiB segment of tiny aborted transactions.
+	maxChunkBytes = 16 * ChunkBytes
+	maxIndexBytes = 512 << 20
 )
 
 // SectionType identifies a section of a segment object. The values are stored in objects and must not change.
@@ -273,7 +276,7 @@ func (f *Footer) check(footerPosition int64) error {
 		return fmt.Errorf("partition %d, offsets [%d, %d)", f.Partition, f.Base, f.End)
 	case f.SegmentBytes <= 0 || f.SegmentBytes > footerPosition:
 		return fmt.Errorf("%d bytes of batches before a footer at %d", f.SegmentBytes, footerPosition)
-	case f.ChunkBytes < minChunkBytes || f.ChunkBytes > math.MaxInt32:
+	case f.ChunkBytes < minChunkBytes || f.ChunkBytes > math.MaxInt32 || min(f.ChunkBytes, f.SegmentBytes) > maxChunkBytes:
 		return fmt.Errorf("chunks of %d bytes", f.ChunkBytes)
 	case int64(len(f.ChunkCRC32C)) != (f.SegmentBytes+f.ChunkBytes-1)/f.ChunkBytes:
 		return fmt.Errorf("%d chunks of %d bytes in %d", len(f.ChunkCRC32C), f.ChunkBytes, f.SegmentBytes)

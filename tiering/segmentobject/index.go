@@ -28,11 +28,19 @@ type Index struct {
 	abortedSet func() abortedSet
 }
 
-// ReadIndex fetches the index with one GET, using the catalog's summary.
+// ReadIndex fetches the index using the catalog's summary, with one GET unless it is very large.
 func ReadIndex(ctx context.Context, s objstore.Store, key string, sum request.ObjectSummary) (*Index, error) {
 	n := sum.IndexBytes + sum.FooterBytes
 	if n <= 0 || n > sum.ObjectBytes || sum.IndexPosition != sum.ObjectBytes-n {
 		return nil, corruptError(key, 0, "the catalog says that the index lies at [%d, +%d) of %d bytes", sum.IndexPosition, n, sum.ObjectBytes)
+	}
+	if n > maxFooterBytes {
+		// A manifest can claim any size, so let the footer confirm a large one before it takes memory.
+		x, err := OpenIndex(ctx, s, key, sum.ObjectBytes)
+		if err != nil {
+			return nil, err
+		}
+		return x.matching(sum)
 	}
 	b, err := objstore.ReadRange(ctx, s, key, sum.IndexPosition, n)
 	if err != nil {
@@ -48,8 +56,13 @@ func ParseIndex(key string, sum request.ObjectSummary, b []byte) (*Index, error)
 	if err != nil {
 		return nil, err
 	}
+	return x.matching(sum)
+}
+
+// matching returns x if sum describes its object.
+func (x *Index) matching(sum request.ObjectSummary) (*Index, error) {
 	if x.sum != sum {
-		return nil, corruptError(key, sum.IndexPosition, "the object describes itself as %+v, the catalog as %+v", x.sum, sum)
+		return nil, corruptError(x.key, sum.IndexPosition, "the object describes itself as %+v, the catalog as %+v", x.sum, sum)
 	}
 	return x, nil
 }
@@ -89,7 +102,9 @@ func OpenIndex(ctx context.Context, s objstore.Store, key string, size int64) (*
 	if err != nil {
 		return nil, err
 	}
-	if need := size - f.indexPosition(); need <= n {
+	if need := size - f.indexPosition(); need > maxIndexBytes {
+		return nil, corruptError(key, f.indexPosition(), "index of %d bytes, at most %d", need, maxIndexBytes)
+	} else if need <= n {
 		tail = tail[n-need:]
 	} else if tail, err = objstore.ReadRange(ctx, s, key, f.indexPosition(), need); err != nil {
 		return nil, err
