@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// jsonRecord is a record as printed by -o json. A key or value that is not UTF-8 is encoded in base64, and its Base64 field is
+// jsonRecord is a record as printed by -o json. A key or value, also of a header, that is not UTF-8 is encoded in base64, and its Base64 field is
 // true. A key or value decoded by --decode appears as nested JSON instead of a string.
 type jsonRecord struct {
 	Partition   int32        `json:"partition"`
@@ -34,6 +34,7 @@ type jsonRecord struct {
 type jsonHeader struct {
 	Key         string  `json:"key"`
 	Value       *string `json:"value"`
+	KeyBase64   bool    `json:"keyBase64,omitempty"`
 	ValueBase64 bool    `json:"valueBase64,omitempty"`
 }
 
@@ -65,8 +66,9 @@ func NewJSONRecord(r DisplayRecord) jsonRecord {
 	j.ValueError = r.ValueDecoding.Reason
 	j.KeyMessage, j.ValueMessage = r.KeyDecoding.Message, r.ValueDecoding.Message
 	for _, h := range r.Headers {
-		v, isBase64 := textOrBase64(h.Value)
-		j.Headers = append(j.Headers, jsonHeader{Key: h.Key, Value: v, ValueBase64: isBase64})
+		name, keyBase64 := textOrBase64([]byte(h.Key))
+		value, valueBase64 := textOrBase64(h.Value)
+		j.Headers = append(j.Headers, jsonHeader{Key: *name, Value: value, KeyBase64: keyBase64, ValueBase64: valueBase64})
 	}
 	return j
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -15,8 +16,6 @@ import (
 )
 
 const (
-	// brokerBatchBytes is the default of max.message.bytes.
-	brokerBatchBytes = 1_048_588
 	// clientBatchBytes is the client library's default limit for a batch.
 	clientBatchBytes = 1_000_012
 	// fallbackBatchBytes limits batches if the broker does not tell the topic's limit.
@@ -32,6 +31,7 @@ const (
 type TopicLimits struct {
 	compacted                  bool
 	messageBytes, segmentBytes int
+	timestamps                 timestampRules
 }
 
 // FetchTopicLimits reads the topic's settings. For a topic that the first record will
@@ -95,16 +95,14 @@ func limitsOf(described kadm.ResourceConfigs) TopicLimits {
 		messageBytes: cmp.Or(size("max.message.bytes"), size("message.max.bytes")),
 		compacted:    strings.Contains(cmp.Or(values["cleanup.policy"], values["log.cleanup.policy"]), "compact"),
 		segmentBytes: cmp.Or(size("internal.segment.bytes"), size("segment.bytes"), size("log.segment.bytes")),
+		timestamps:   timestampRulesOf(values),
 	}
 }
 
 // ClientBatchLimit returns the maximum batch size to configure in kgo. It never goes below kgo's default, even if the topic's
 // limit does: kgo checks the size before compression, and would reject records that fit once compressed.
 func (l TopicLimits) ClientBatchLimit() int {
-	if l.messageBytes <= brokerBatchBytes {
-		return clientBatchBytes
-	}
-	return min(l.messageBytes, client.MaxLineBytes)
+	return min(max(l.messageBytes, clientBatchBytes), client.MaxLineBytes)
 }
 
 // maxSafeBatchBytes is the size up to which the topic is sure to accept a batch.
@@ -122,6 +120,9 @@ func recordBytes(r *kgo.Record) int {
 
 // MayRefuse reports whether the topic may refuse r even in a batch of its own.
 func (l TopicLimits) MayRefuse(r *kgo.Record) bool {
+	if !r.Timestamp.IsZero() && l.timestamps.refusesAge(ageMs(r, time.Now())) {
+		return true
+	}
 	return l.compacted && r.Key == nil || batchOverhead+recordBytes(r) > l.maxSafeBatchBytes()
 }
 

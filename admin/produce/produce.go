@@ -77,6 +77,8 @@ func AddAdviceToError(topic string, partition int32, recordLabel string, cause e
 		return client.KafkaErrorf(kerr.MessageTooLarge, "%s is larger than the topic takes; `strandline topic alter %s --config max.message.bytes=N` raises that", recordLabel, topic)
 	case errors.Is(cause, kerr.RecordListTooLarge):
 		return client.KafkaErrorf(kerr.RecordListTooLarge, "%s is larger than a segment of the topic; `strandline topic alter %s --config segment.bytes=N` raises that", recordLabel, topic)
+	case errors.Is(cause, kerr.InvalidTimestamp):
+		return client.KafkaErrorf(kerr.InvalidTimestamp, "%s has a timestamp outside the topic's message.timestamp.before.max.ms and message.timestamp.after.max.ms; `strandline topic alter %s --config KEY=N` raises them", recordLabel, topic)
 	case errors.Is(cause, kerr.PolicyViolation): // the client library drops the broker's message
 		return client.KafkaErrorf(kerr.PolicyViolation, "topic %s refuses the write; a mirror topic is read-only until `strandline mirror promote`, and `strandline topic describe %s` names its mirror", topic, topic)
 	case errors.Is(cause, kerr.UnknownTopicOrPartition) && partition < 0:

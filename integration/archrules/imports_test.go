@@ -216,7 +216,7 @@ var table = map[string][]string{
 	"cmd/strandline/txn":      append([]string{"admin/txn"}, family...),
 	"cmd/strandline/tier":     append([]string{"admin/tier", "cmd/strandline/server", "server/serve", "tiering/backup", "tiering/billing", "tiering/recovery", "tiering/move", "tiering/storecheck", "tiering/verify", "tiering/objstore"}, family...),
 	"cmd/strandline/cluster":  append([]string{"admin/cluster", "broker/api", "broker/loglevel", "metadata/request"}, family...),
-	"cmd/strandline/produce":  append([]string{"admin/produce", "schema/serde"}, family...),
+	"cmd/strandline/produce":  append([]string{"admin/consume", "admin/produce", "schema/serde"}, family...),
 	"cmd/strandline/consume":  append([]string{"admin/consume", "schema/serde"}, family...),
 	"cmd/strandline/schema":   append([]string{"schema/format", "schema/importer", "schema/serde"}, family...),
 

@@ -55,3 +55,31 @@ func TestCommandsNameAFullDisk(t *testing.T) {
 		return code == 1 && strings.Contains(stderr, "is full, writes are refused")
 	})
 }
+
+func TestProduceTakesBackTheJSONOfConsume(t *testing.T) {
+	s := shell{kit.Start(t, nil), t}
+	s.does("", "topic", "create", "t", "--partitions", "3", "--config", "retention.ms=-1")
+	records := []string{
+		`{"partition":2,"offset":0,"timestamp":1600000000000,"key":null,"value":"","headers":[]}`,
+		`{"partition":2,"offset":1,"timestamp":0,"key":"","value":null,"headers":[{"key":"a","value":"1"},{"key":"a","value":null},{"key":"/w==","value":"","keyBase64":true}]}`,
+		`{"partition":2,"offset":2,"timestamp":-1,"key":"/w==","value":"ü","headers":[],"keyBase64":true}`,
+		`{"partition":0,"offset":0,"timestamp":5,"key":null,"value":"` + strings.Repeat("x", 1_040_000) + `","headers":[]}`,
+	}
+	s.does(strings.Join(records, "\n"), "produce", "t", "--input", "json")
+	require.ElementsMatch(t, records, lines(s.does("", "consume", "t", "--exit-at-end", "-o", "json")))
+	s.fails(2, "", []string{"produce", "t", "--input", "json", "--partition", "1"}, "leave out --partition")
+	s.fails(1, `{"partition":3,"value":""}`, []string{"produce", "t", "--input", "json"}, "line 1 is for partition 3", "produced 0 records")
+
+	good := strings.Repeat(`{"partition":0,"key":"k","value":"v"}`+"\n", 100)
+	for topic, c := range map[string]struct{ config, bad, want string }{
+		"narrow":  {"cleanup.policy=delete", `{"partition":1,"value":""}`, "line 101 is for partition 1"},
+		"decoded": {"cleanup.policy=delete", `{"partition":0,"value":"a","valueSchemaId":1}`, "--decode"},
+		"keyless": {"cleanup.policy=compact", `{"partition":0,"value":""}`, "line 101 has no key"},
+		"strict":  {"message.timestamp.before.max.ms=3600000", `{"partition":0,"timestamp":1,"value":""}`, "INVALID_TIMESTAMP: line 101 has a timestamp"},
+		"small":   {"max.message.bytes=4096", records[3], "MESSAGE_TOO_LARGE: line 101 is larger"},
+	} {
+		s.does("", "topic", "create", topic, "--partitions", "1", "--config", c.config)
+		s.fails(1, good+c.bad+"\n"+good, []string{"produce", topic, "--input", "json"}, c.want, "all lines before line 101 are stored", "produced 100 records")
+		require.Len(t, lines(s.does("", "consume", topic, "--exit-at-end")), 100, topic)
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"strings"
 	"sync/atomic"
@@ -42,11 +43,19 @@ names other text. It stops at the first line that does not fit the schema.
 
   echo '{"id": 7, "item": "tea"}' | strandline produce orders --schema orders-value
 
+With --input json, the input is the output of consume -o json, without --decode.
+Records keep their partitions, order, timestamps, keys, values and headers, and
+get new offsets. Each needs "partition" and "value". The command stops at the
+first record that is bad, or whose partition the topic lacks.
+
+  strandline produce orders-restored --input json < orders.jsonl
+
 Batches fit the topic's max.message.bytes and segment.bytes, or 64 KiB if the broker
 does not tell them. Limits below 1 MB are slower, because each batch is awaited.`
 
 type produceFlags struct {
 	*client.Flags
+	input        string
 	partition    int32
 	keySeparator string
 	nullMarker   string
@@ -63,6 +72,8 @@ type produceFlags struct {
 	throttled    atomic.Bool  // a broker has throttled this client because of a quota
 	keyless      atomic.Int64 // the first line that was sent without a key, or 0
 	unacked      unackedLines
+	// partitionCount is the topic's, once the first JSON record was sent, and 0 before.
+	partitionCount atomic.Int64
 }
 
 func Command(c *client.Flags) *cobra.Command {
@@ -78,12 +89,16 @@ func Command(c *client.Flags) *cobra.Command {
 					return usage.Errorf("--%s is empty; want SUBJECT[:VERSION]", flag)
 				}
 			}
+			if err := p.checkInputFlag(cmd); err != nil {
+				return err
+			}
 			return p.run(cmd.Context(), args[0], os.Stdin)
 		},
 	}
 	c.AddTo(cmd)
 	c.AddRegistryFlag(cmd)
 	f := cmd.Flags()
+	f.StringVar(&p.input, "input", textInput, "text, or json for the output of consume -o json")
 	f.Int32Var(&p.partition, "partition", -1, "write to this partition (-1: choose by key)")
 	f.StringVar(&p.keySeparator, "key-separator", "", `split each line into key and value at the first occurrence of this text ('\t' is a tab)`)
 	f.StringVar(&p.nullMarker, "null-marker", "", "send a key or value that equals this text as null")
@@ -97,6 +112,7 @@ func Command(c *client.Flags) *cobra.Command {
 	f.StringVar(&p.value.message, "message", "", "the Protobuf message of --schema (default: the first)")
 	f.StringVar(&p.key.message, "key-message", "", "the Protobuf message of --key-schema (default: the first)")
 	usage.RejectConflictingRepeats(f, "schema", "key-schema")
+	usage.SetFlagCompletions(cmd, "input", textInput, jsonInput)
 	usage.SetFlagCompletions(cmd, "acks", "all", "1", "0")
 	usage.SetFlagCompletions(cmd, "compression", client.CodecNames...)
 	return cmd
@@ -133,6 +149,9 @@ func (p *produceFlags) run(ctx context.Context, topic string, in *os.File) (err 
 		return err
 	}
 	opts = append(opts, kgo.WithHooks(p), client.AllowZoneRouting(), kgo.AllowAutoTopicCreation(), kgo.ProducerBatchMaxBytes(int32(limits.ClientBatchLimit())))
+	if p.input == jsonInput {
+		opts = append(opts, p.jsonOptions(fail)...)
+	}
 	ctx, conn, err := p.Connect(ctx, opts...)
 	if err != nil {
 		return err
@@ -158,7 +177,7 @@ func (p *produceFlags) run(ctx context.Context, topic string, in *os.File) (err 
 	finished := make(chan error, 1)
 	go func() {
 		pace := ops.BatchLimiter{TopicLimits: limits}
-		err := p.sendLines(ctx, topic, meteredReader{in, bar}, func(r *kgo.Record) {
+		err := p.sendInput(ctx, topic, limits, meteredReader{in, bar}, func(r *kgo.Record) {
 			if pace.NeedsFlushBefore(r) && (conn.Flush(ctx) != nil || ctx.Err() != nil) {
 				return
 			}
@@ -169,6 +188,9 @@ func (p *produceFlags) run(ctx context.Context, topic string, in *os.File) (err 
 			p.unacked.add(line)
 			p.sent.Add(1)
 			conn.Produce(ctx, r, acknowledged)
+			if p.input == jsonInput && p.partitionCount.Load() == 0 {
+				_ = conn.Flush(ctx) // learn the partition count before the next record; ctx has any error
+			}
 		})
 		finished <- errors.Join(err, conn.Flush(ctx))
 	}()
@@ -181,6 +203,13 @@ func (p *produceFlags) run(ctx context.Context, topic string, in *os.File) (err 
 		return dog.TimeoutError()
 	}
 	return cmp.Or(conn.Failure(), p.explainRecordError(topic, limits, context.Cause(ctx)), err)
+}
+
+func (p *produceFlags) sendInput(ctx context.Context, topic string, limits ops.TopicLimits, in io.Reader, send func(*kgo.Record)) error {
+	if p.input == jsonInput {
+		return p.sendJSON(ctx, topic, limits, in, send)
+	}
+	return p.sendLines(ctx, topic, in, send)
 }
 
 func (p *produceFlags) newWatchdog(ctx context.Context, conn *client.Connection, topic string) *client.Watchdog {
@@ -252,7 +281,7 @@ func (p *produceFlags) describeStoredInput(inputEnded bool) string {
 		return "line 1 was not acknowledged; later lines may be stored"
 	case p.acks == "0":
 		return fmt.Sprintf("all lines before line %d were sent; with --acks 0, none is sure to be stored", n)
-	case inputEnded && p.sent.Load() == p.acked.Load() && cmp.Or(p.key.encoder, p.value.encoder) != nil:
+	case inputEnded && p.sent.Load() == p.acked.Load() && (p.input == jsonInput || cmp.Or(p.key.encoder, p.value.encoder) != nil):
 		return fmt.Sprintf("all lines before line %d are stored; the others were not sent", n)
 	default:
 		return fmt.Sprintf("all lines before line %d are stored; later ones may be too", n)
@@ -272,8 +301,15 @@ func (p *produceFlags) printSummary() {
 
 // explainRecordError adds the input line and advice to the error of a record.
 func (p *produceFlags) explainRecordError(topic string, limits ops.TopicLimits, cause error) error {
+	if _, explained := errors.AsType[*client.KafkaError](cause); explained && p.input == jsonInput {
+		return cause
+	}
 	if errors.Is(cause, kerr.InvalidRecord) && p.keyless.Load() > 0 {
-		return client.KafkaErrorf(kerr.InvalidRecord, "line %d has no key, and a compacted topic takes no record without one; --key-separator splits each line into key and value", p.keyless.Load())
+		remedy := "--key-separator splits each line into key and value"
+		if p.input == jsonInput {
+			remedy = "`jq -c 'select(.key != null)'` leaves such records out"
+		}
+		return client.KafkaErrorf(kerr.InvalidRecord, "line %d has no key, and a compacted topic takes no record without one; %s", p.keyless.Load(), remedy)
 	}
 	large := "a batch"
 	if failed, ok := errors.AsType[*lineError](cause); ok {

@@ -13,6 +13,7 @@ type inputLine struct {
 	context.Context
 	record     kgo.Record
 	number     int
+	more       int        // the further lines of a JSON record
 	prev, next *inputLine // neighbours in the unackedLines list
 }
 
@@ -39,7 +40,14 @@ func (l *unackedLines) add(line *inputLine) {
 	}
 	line.prev = l.last
 	l.last = line
-	l.latest = line.number
+	l.latest = line.number + line.more
+}
+
+// stopAt notes that every record before this line was sent, and that no more will be.
+func (l *unackedLines) stopAt(number int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.latest = number - 1
 }
 
 func (l *unackedLines) remove(line *inputLine) {
