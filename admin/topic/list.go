@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"net/url"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -84,6 +85,18 @@ func FetchTraffic(ctx context.Context, c *client.Flags) (t report.Traffic, err e
 		err = &client.ExplainedError{Err: errors.New("the broker does not report traffic; that needs a newer release of Strandline on every broker")}
 	}
 	return t, err
+}
+
+// FetchTraits reads the traits of a topic, or of all topics if name is "".
+func FetchTraits(ctx context.Context, c *client.Flags, name string) (traits map[string]report.TopicTraits, err error) {
+	err = c.GetStatus(ctx, report.TraitsPath+"?topic="+url.QueryEscape(name), &traits)
+	return traits, err
+}
+
+// FetchRecordCounts reads the counts of all topics whose leaders answer.
+func FetchRecordCounts(ctx context.Context, c *client.Flags) (counts map[string]report.RecordCount, err error) {
+	err = c.GetStatus(ctx, report.RecordCountsPath, &counts)
+	return counts, err
 }
 
 // SetTraffic gives each topic its rates.

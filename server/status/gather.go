@@ -48,6 +48,7 @@ func (r *Reporter) RegisterPeerHandlers() {
 	tierCall.register(r)
 	topicCall.register(r)
 	sizesCall.register(r)
+	ledOffsetsCall.register(r)
 	replicaSizesCall.register(r)
 	trafficCall.register(r)
 	missingRightsCall.register(r)

@@ -10,7 +10,6 @@ import (
 
 	"strandline/admin/report"
 	"strandline/internal/cluster"
-	"strandline/metadata/access"
 	"strandline/metadata/image"
 )
 
@@ -184,7 +183,7 @@ func (r *Reporter) Topic(ctx context.Context, q Query) (report.Topic, error) {
 	}
 	answers, unanswered := topicCall.gather(ctx, r, q)
 	status := report.Topic{Topic: t.Name, ID: t.ID.String(), Tiered: r.topicConfig(t).Tiered, Mirror: t.Mirror(), Unanswered: unanswered}
-	if q.caller.MayList(access.DescribeConfigs, access.Topic, t.Name) {
+	if q.showsConfigs(t) {
 		status.Retention, status.Overrides = r.retentionConfigs(t), r.topicConfigOverrides(t)
 	}
 	for i := range t.Partitions {

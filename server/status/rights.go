@@ -33,6 +33,8 @@ var endpointRights = map[string]access.Operation{
 	verify.Path:              access.Describe,
 	report.WhoamiPath:        noPermissionRequired,
 	report.QueuesPath:        noPermissionRequired, // the handler checks Describe on each group
+	report.TraitsPath:        noPermissionRequired, // the handler checks Describe on each topic
+	report.RecordCountsPath:  noPermissionRequired, // the same
 
 	report.MovesPath:         access.Describe, // the same permission as ListPartitionReassignments
 	report.RebalancePlanPath: access.Describe,
@@ -45,6 +47,8 @@ var kafkaOnlyEndpoints = map[string]responseBuilder{
 	report.RecoveryPlanPath:  jsonBuilder((*Reporter).recoveryPlan),
 	report.WhoamiPath:        jsonBuilder((*Reporter).whoami),
 	report.QueuesPath:        jsonBuilder((*Reporter).describeShareGroups),
+	report.TraitsPath:        jsonBuilder((*Reporter).traits),
+	report.RecordCountsPath:  jsonBuilder((*Reporter).recordCounts),
 	report.ExplainPath:       jsonBuilder((*Reporter).explainAccess),
 	report.MissingRightsPath: jsonBuilder((*Reporter).missingRights),
 	verify.Path:              jsonBuilder((*Reporter).verifyStore),

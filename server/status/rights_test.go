@@ -22,7 +22,7 @@ func TestStatusRequestsNeedTheirRights(t *testing.T) {
 		k.topic("payroll", images.Healthy(1))
 		k.mayDescribe(nil)
 		for path := range endpointRights {
-			open := path == report.WhoamiPath || path == report.QueuesPath
+			open := path == report.WhoamiPath || path == report.QueuesPath || path == report.TraitsPath || path == report.RecordCountsPath
 			assert.Equal(k, open, k.get(path).Status != http.StatusForbidden, path)
 		}
 		k.mayDescribe(map[access.ResourceType]string{access.Cluster: access.ClusterName, access.Topic: "shop"})

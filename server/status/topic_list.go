@@ -1,0 +1,84 @@
+package status
+
+import (
+	"context"
+
+	"strandline/admin/report"
+	"strandline/internal/cluster"
+	"strandline/metadata/access"
+	"strandline/metadata/image"
+)
+
+// traits reads the traits of topics from the metadata.
+func (r *Reporter) traits(_ context.Context, q Query) (map[string]report.TopicTraits, error) {
+	all := map[string]report.TopicTraits{}
+	seesMirrors := q.caller.MayList(access.Describe, access.Cluster, access.ClusterName)
+	for t := range q.img.Topics() {
+		if !q.includesTopic(t) {
+			continue
+		}
+		traits := report.TopicTraits{ReadOnly: t.CheckNotMirror() != nil}
+		if q.showsConfigs(t) {
+			settings := r.topicConfig(t)
+			traits.Compacted, traits.Bucket = settings.CleanupPolicy.Compact(), settings.Bucket
+		}
+		if seesMirrors || q.showsConfigs(t) {
+			traits.Mirror = t.Mirror()
+		}
+		all[t.Name] = traits
+	}
+	return all, nil
+}
+
+// showsConfigs reports whether the caller may see a topic's configs.
+func (q Query) showsConfigs(t *image.Topic) bool {
+	return q.caller.MayList(access.DescribeConfigs, access.Topic, t.Name)
+}
+
+// ledOffsets sums the readable offsets of some partitions of one topic.
+type ledOffsets struct {
+	Partitions int            `json:"partitions"`
+	Offsets    cluster.Offset `json:"offsets"`
+}
+
+var ledOffsetsCall = brokerCall[map[string]ledOffsets]{"status.led-offsets", (*Reporter).ledOffsetsByTopic}
+
+// ledOffsetsByTopic sums the partitions that this broker leads, by topic id. It reads only memory.
+func (r *Reporter) ledOffsetsByTopic(topic cluster.TopicID) map[string]ledOffsets {
+	sums := map[string]ledOffsets{}
+	for p := range r.Replicas.All() {
+		id, log := p.TopicPartition().Topic, p.LogState()
+		if log.Leading && (topic.IsZero() || id == topic) {
+			sum := sums[id.String()]
+			sum.Partitions++
+			sum.Offsets += log.HighWatermark - log.LogStartOffset
+			sums[id.String()] = sum
+		}
+	}
+	return sums
+}
+
+// recordCounts counts the offsets of topics, with one call to each broker.
+func (r *Reporter) recordCounts(ctx context.Context, q Query) (map[string]report.RecordCount, error) {
+	answers, _ := ledOffsetsCall.gather(ctx, r, q) // a silent leader's topics are left out
+	// No log remembers for good whether it holds a marker, so the cluster's first transactional id puts all topics in doubt.
+	_, transactions := q.img.Topic(cluster.TransactionsTopic)
+	counts := map[string]report.RecordCount{}
+	for t := range q.img.Topics() {
+		if !q.includesTopic(t) {
+			continue
+		}
+		var sum ledOffsets
+		id := t.ID.String()
+		for _, answer := range answers {
+			sum.Partitions += answer[id].Partitions
+			sum.Offsets += answer[id].Offsets
+		}
+		if sum.Partitions != len(t.Partitions) {
+			continue
+		}
+		mayBeCompacted := !q.showsConfigs(t) || r.topicConfig(t).CleanupPolicy.Compact()
+		counts[t.Name] = report.RecordCount{Offsets: sum.Offsets, Sparse: transactions || mayBeCompacted || t.IsMirror()}
+	}
+	return counts, nil
+}
