@@ -11,7 +11,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"strandline/admin/client"
 	ops "strandline/admin/group"
@@ -33,35 +32,11 @@ type deletedGroup struct {
 }
 
 func deleteGroups(ctx context.Context, c *client.Flags, names []string) error {
-	slices.Sort(names)
-	names = slices.Compact(names)
-	var failed error
+	gone, failed := ops.Delete(ctx, c, names...)
 	var deleted []deletedGroup
-	err := c.WithGroupCoordinator(ctx, names[0], func(ctx context.Context, conn *client.Connection) error {
-		adm := conn.Admin()
-		resp, err := adm.DeleteGroups(ctx, names...)
-		if err != nil && len(resp) == 0 {
-			return client.GroupError(strings.Join(names, ", "), err, "")
-		}
-		var again []string
-		var moved error
-		for _, name := range names {
-			r, ok := resp[name]
-			switch {
-			case !ok && c.IsFailoverError(err), c.IsFailoverError(r.Err):
-				again, moved = append(again, name), client.GroupError(name, cmp.Or(r.Err, err), "")
-			case !ok:
-				failed = errors.Join(failed, client.GroupError(name, errors.Join(err, kerr.CoordinatorNotAvailable), ""))
-			case r.Err != nil:
-				failed = errors.Join(failed, client.GroupError(name, r.Err, r.ErrMessage))
-			default:
-				deleted = append(deleted, deletedGroup{name, true})
-			}
-		}
-		names = again
-		return moved
-	})
-	failed = errors.Join(failed, err)
+	for _, name := range gone {
+		deleted = append(deleted, deletedGroup{name, true})
+	}
 	if c.JSON() {
 		return errors.Join(output.PrintJSON(deleted), failed)
 	}
