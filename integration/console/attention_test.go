@@ -25,6 +25,8 @@ func TestAGroupWithoutMembersAndAGrowingLagStandsOut(t *testing.T) {
 	b.Shoot("groups-stalled")
 	b.Follow("#groups a", name)
 	b.Reloading("#stalled", "no members and a growing lag")
+	b.Follow("#stalled a", "delete the group")
+	b.Reloading("h1", "Delete the group")
 }
 
 func TestATransactionThatHoldsBackUploadsStandsOut(t *testing.T) {

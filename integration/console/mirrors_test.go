@@ -1,6 +1,7 @@
 package console_test
 
 import (
+	"net/http"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -42,6 +43,13 @@ func TestWatchingAMirror(t *testing.T) {
 	b.Follow("#topics a", "orders")
 	b.See("#summary", "Read-only", "old")
 	b.Shoot("mirror-topic")
+	const writes = `a[href^="/console/produce"], a[href^="/console/topic/trim"], main form[method=post], #target, [name=partitions], [name="value.retention.ms"]`
+	for _, path := range []string{"topic?name", "topic/configs?name", "topic/trim?name", "records?topic", "produce?topic"} {
+		require.Equal(t, http.StatusOK, b.Open("/console/"+path+"=orders"))
+		require.Zero(t, b.Count(writes), path)
+	}
+	b.Open("/console/topics")
+	b.Reloading("#topics", "orders mirror\t≤ 2\t")
 	b.Open("/")
 	b.See("#health", "Mirror old has stopped copying 1 topic")
 
@@ -55,4 +63,6 @@ func TestWatchingAMirror(t *testing.T) {
 	b.Reloading("#topics", "detached")
 	require.Contains(t, cli(t, c, "mirror", "failover", "old", "--execute"), "Made 2 topics writable")
 	b.Reloading("#mirror", "no mirrors")
+	b.Open("/console/topic?name=orders")
+	b.Reloading(".actions", "Write a record", "Trim")
 }

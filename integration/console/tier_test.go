@@ -121,6 +121,8 @@ func TestTierPageShowsTrafficBetweenZones(t *testing.T) {
 	for row, size := range []string{"300", "500", "1000", "0 B", "200"} {
 		b.See(fmt.Sprintf("#zone-causes tbody tr:nth-child(%d) td:nth-child(3)", row+1), size)
 	}
+	b.Reloading("#zone-topics tbody", "1000 KiB so far")
+	b.See("#zone-causes thead", "Projected month", "Projected cost")
 	b.See("#zone-clients tbody", markup, "User:", "200")
 	require.Equal(t, 1, b.Count("#zone-clients tbody tr"))
 	b.Shoot("tier-zones")

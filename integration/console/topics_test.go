@@ -61,7 +61,7 @@ func TestTopicListSortsAndFilters(t *testing.T) {
 	writer := c.Client(kgo.DefaultProduceTopic(small))
 	b.until("the topic shows traffic", func() bool {
 		require.NoError(t, writer.ProduceSync(t.Context(), kgo.StringRecord("cart")).FirstErr())
-		return b.holds(`document.querySelector('#topics tbody tr:first-child td:nth-child(7):not(.muted)')`) || b.Open(b.Location()) == 0
+		return b.holds(`document.querySelector('#topics tbody tr:first-child td:nth-child(8):not(.muted)')`) || b.Open(b.Location()) == 0
 	})
 	b.Shoot("topics")
 	b.Follow("td a", large)
@@ -247,7 +247,7 @@ func TestTopicsFollowTheACLs(t *testing.T) {
 	b := browse(t, c.Node(1))
 	b.LogIn("alice")
 	b.Open("/console/topics?q=" + family)
-	b.Reloading("#topics", seen)
+	b.Reloading("#topics", seen+"\t0\t")
 	require.NotContains(t, b.Text("main"), hidden)
 	b.Shoot("topics-denied")
 	b.Follow("td a", seen)
@@ -280,6 +280,7 @@ func TestTopicsWithABrokerDown(t *testing.T) {
 	b := browse(t, degraded(t).Node(1))
 	b.Open("/console/topics")
 	b.Reloading("#topics", "Broker 3 did not answer", "1 offline", "3 under-replicated", "readers")
+	b.Reloading("#topics", "under-replicated\t30\t", "offline\tunknown\t")
 	b.Shoot("topics-degraded")
 	b.Follow("td a", "stranded")
 	b.Reloading("#readers", "readers", "at least 12")

@@ -65,7 +65,7 @@ var nightlyTests = table{
 		"TestTierPageNamesABrokerThatIsDown", "TestPagesShowWhatVerifyFound", "TestTierPageShowsTrafficBetweenZones",
 		"TestTopicListSortsAndFilters", "TestStripsShowWhereTheRecordsAre", "TestStripsShowWhatCompactionCanRemove",
 		"TestManyPartitionsArePaged", "TestTopicsWithABrokerDown", "TestCreatingATopicWithoutABackupWarns", "TestTrimmingATieredTopic",
-		"TestTransactionsPage",
+		"TestTransactionsPage", "TestTopicListCountsAndMarks", "TestDeletingAGroup", "TestNoNumberIsCutShortOnAPhone",
 	},
 	"integration/deploy": {
 		// Packages and machines, which need a release build, a Debian root or the AWS command line.

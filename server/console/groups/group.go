@@ -107,6 +107,18 @@ type groupView struct {
 	Command    string
 }
 
+// describeVisible describes a group. The group of a table whose topic is hidden from the user is not found.
+func describeVisible(ctx context.Context, conn *client.Connection, name string) (group.Group, error) {
+	g, err := group.Describe(ctx, conn, group.ConsoleStepTimeout, name)
+	if err != nil {
+		return g, err
+	}
+	if left, err := group.HideUnauthorizedTableGroups(ctx, conn, unreadAgeTimeout, []group.Group{g}); len(left) == 0 {
+		return g, cmp.Or(err, client.GroupError(name, kerr.GroupIDNotFound, ""))
+	}
+	return g, nil
+}
+
 func serveGroup(w http.ResponseWriter, r *http.Request) {
 	name := r.FormValue("name")
 	if name == "" {
@@ -116,10 +128,7 @@ func serveGroup(w http.ResponseWriter, r *http.Request) {
 	var g group.Group
 	var abandoned map[string]bool
 	err := visit.Client(r).WithGroupCoordinator(r.Context(), name, func(ctx context.Context, conn *client.Connection) (err error) {
-		if g, err = group.Describe(ctx, conn, group.ConsoleStepTimeout, name); err == nil {
-			if left, err := group.HideUnauthorizedTableGroups(ctx, conn, unreadAgeTimeout, []group.Group{g}); len(left) == 0 {
-				return cmp.Or(err, client.GroupError(name, kerr.GroupIDNotFound, ""))
-			}
+		if g, err = describeVisible(ctx, conn, name); err == nil {
 			group.AddTimeLag(ctx, conn, unreadAgeTimeout, []group.Group{g})
 			abandoned = group.FindAbandoned(ctx, conn, unreadAgeTimeout, []group.Group{g}, time.Now().Add(-lagGrowthWindow))
 		}

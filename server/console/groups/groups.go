@@ -6,10 +6,12 @@ import (
 	"html/template"
 	"net/http"
 	"strings"
+	"time"
 
 	"strandline/admin/group"
 	"strandline/admin/output"
 	"strandline/admin/units"
+	"strandline/admin/usage"
 	"strandline/server/console/page"
 	"strandline/server/console/visit"
 )
@@ -25,6 +27,19 @@ func Routes(mux *http.ServeMux) {
 	mux.HandleFunc("GET /console/group", serveGroup)
 	mux.HandleFunc("GET /console/group/reset", serveResetPreview)
 	mux.HandleFunc("POST /console/group/reset", serveResetApply)
+	mux.HandleFunc("GET /console/group/delete", serveDelete)
+	mux.HandleFunc("POST /console/group/delete", serveDelete)
+}
+
+// actionTimeout bounds an action. It allows for a timestamp lookup in the object store and for a slow offset commit.
+const actionTimeout = 15 * time.Second
+
+// checkTypedName refuses an action unless the user typed the group's name. done is what the action does, as in "reset".
+func checkTypedName(r *http.Request, name, done string) error {
+	if name == "" || r.PostFormValue("confirm") != output.SafeName(name) {
+		return usage.Errorf("the name that you typed is not the group's; nothing was %s", done)
+	}
+	return nil
 }
 
 // formatAge formats an age, without the milliseconds once it reaches a second.

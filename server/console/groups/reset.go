@@ -16,9 +16,6 @@ import (
 	"strandline/server/console/visit"
 )
 
-// resetTimeout bounds an offset reset. It allows for a timestamp lookup in the object store and for a slow offset commit.
-const resetTimeout = 15 * time.Second
-
 // placeholderOffsetsFileName is the placeholder file name for pasted offsets in the command line shown.
 const placeholderOffsetsFileName = "OFFSETS.csv"
 
@@ -144,7 +141,7 @@ func (v *resetView) preview(r *http.Request) error {
 	}
 	reset.Flags = visit.Client(r)
 	if reset.ByDuration != "" || strings.HasPrefix(reset.To, "@") {
-		reset.Timeout = resetTimeout
+		reset.Timeout = actionTimeout
 	}
 	if v.ResetResult, err = reset.Preview(r.Context(), v.Name); err != nil {
 		return err
@@ -198,15 +195,15 @@ func serveResetApply(w http.ResponseWriter, r *http.Request) {
 }
 
 func (v *resetView) apply(r *http.Request) error {
-	if v.Name == "" || r.PostFormValue("confirm") != output.SafeName(v.Name) {
-		return usage.Errorf("the name that you typed is not the group's; nothing was reset")
+	if err := checkTypedName(r, v.Name, "reset"); err != nil {
+		return err
 	}
 	previewed, err := decodeResetOffsets(r.PostFormValue("plan"))
 	if err != nil {
 		return err
 	}
 	c := visit.Client(r)
-	c.Timeout = resetTimeout
+	c.Timeout = actionTimeout
 	result, err := group.ApplyReset(r.Context(), c, v.Name, previewed)
 	if err != nil {
 		return err

@@ -12,6 +12,7 @@ import (
 
 	"strandline/admin/client"
 	"strandline/admin/output"
+	"strandline/admin/report"
 	"strandline/server/console/page"
 	"strandline/server/console/records/scan"
 	"strandline/server/console/visit"
@@ -25,7 +26,8 @@ type listView struct {
 	Records    []scan.Record
 	Problems   []error
 	Command    string
-	ReadOnly   bool
+	ReadOnly   bool // the console is read-only
+	Traits     report.TopicTraits
 
 	Previous, Next string // links to the pages above and below
 	FollowLink     string
@@ -85,6 +87,9 @@ func serveList(w http.ResponseWriter, r *http.Request) {
 	}
 	l := newListView(q, t, p)
 	l.ReadOnly, l.Command = visit.FromRequest(r).ReadOnly, consumeCommand(visit.FromRequest(r), q, t, p, d.decoded)
+	if q.since == nil && q.bytes == 0 { // the script that continues a list uses only the rows
+		l.Traits = traitsOf(r, q.Topic)
+	}
 	missed := d.Missed()
 	if missed == nil && q.missed {
 		missed = errors.New("some earlier records were not decoded, so the search may have missed them; search again")

@@ -13,6 +13,8 @@ import (
 	"strandline/admin/client"
 	"strandline/admin/output"
 	"strandline/admin/produce"
+	"strandline/admin/report"
+	"strandline/admin/topic"
 	"strandline/admin/usage"
 	"strandline/schema/serde"
 	"strandline/server/console/page"
@@ -27,6 +29,7 @@ type writeForm struct {
 	Topic, Partition, Key, Value, Headers string
 	Tombstone, ReadOnly                   bool
 	KeySchema, ValueSchema                schemaChoice
+	Traits                                report.TopicTraits // of the topic, unless the form was sent
 	HasRegistry                           bool
 	Subjects                              []string // registry subjects that the form suggests
 	RegistryErr                           error    // why the subjects could not be listed
@@ -34,6 +37,15 @@ type writeForm struct {
 	Written *kgo.Record
 	Err     error
 	Command string
+}
+
+// Name returns the topic's name, for the shared templates.
+func (f *writeForm) Name() string { return f.Topic }
+
+// traitsOf returns a topic's traits. If they cannot be read, the page offers a write, which the broker refuses if it must.
+func traitsOf(r *http.Request, name string) report.TopicTraits {
+	traits, _ := topic.FetchTraits(r.Context(), visit.Client(r), name)
+	return traits[name]
 }
 
 // schemaChoice is the schema of a key or a value. Without a subject, the text is written as it is.
@@ -61,6 +73,7 @@ func serveWrite(w http.ResponseWriter, r *http.Request) {
 			page.RenderError(w, r, page.Topics, err)
 			return
 		}
+		f.Traits = traitsOf(r, f.Topic)
 		f.suggestSubjects(r)
 	}
 	record, invalid := f.record()

@@ -90,7 +90,7 @@ func usageListing(showCost bool) page.TableSpec[*topicUsage] {
 		{Key: "unsaved", Title: "Only on disk", Number: true, Wide: true, Compare: page.CompareBy(func(u *topicUsage) int64 { return u.UnsavedRecords })},
 	}
 	if showCost {
-		columns = append(columns, page.Column[*topicUsage]{Key: "cost", Title: "A month", Number: true, Compare: page.CompareBy(func(u *topicUsage) float64 { return u.Dollars })})
+		columns = append(columns, page.Column[*topicUsage]{Key: "cost", Title: "Storage a month", Number: true, Compare: page.CompareBy(func(u *topicUsage) float64 { return u.Dollars })})
 	}
 	return page.TableSpec[*topicUsage]{Noun: "topic", Sort: "-store", Text: name, Columns: columns}
 }
@@ -109,7 +109,7 @@ func crossZoneCostListing() page.TableSpec[*billing.ZoneTopic] {
 		})
 	}
 	most := func(t topic) float64 { return t.DollarsPerMonth + t.Causes[billing.UnknownCause].DollarsPerMonth }
-	columns = append(columns, page.Column[topic]{Key: "cost", Title: "A month", Number: true, Compare: page.CompareBy(most)}, page.Column[topic]{Title: "write.path=bucket"})
+	columns = append(columns, page.Column[topic]{Key: "cost", Title: "Projected cost", Number: true, Compare: page.CompareBy(most)}, page.Column[topic]{Title: "write.path=bucket"})
 	return page.TableSpec[topic]{Noun: "topic", Prefix: "zones.", PerPage: 20, Sort: "-cost", Text: name, Columns: columns}
 }
 

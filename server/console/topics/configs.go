@@ -54,6 +54,11 @@ func configKeyMatcher(keys ...string) func(configRow) bool {
 
 func (c configRow) Title() string { return configSections[c.Section].Title }
 
+// SetByMirror reports whether clients cannot change the config of a mirror topic.
+func (c configRow) SetByMirror() bool {
+	return config.IsMirroredKey(c.Key) || config.IsMirrorStateKey(c.Key)
+}
+
 var configListing = page.TableSpec[configRow]{
 	Noun: "config", PerPage: 1000, Text: func(c configRow) string { return c.Key + " " + c.Title() },
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 
 	"strandline/admin/client"
@@ -19,6 +20,9 @@ const listedGroupsMax = 2
 
 type listRow struct {
 	topic.Summary
+	report.TopicTraits
+	Records output.OptionalInt
+	Sparse  bool // Records is only an upper bound
 	Size    output.OptionalInt
 	Lag     output.OptionalInt // lag of the group that is furthest behind
 	Partial bool               // the lag of some partitions is unknown
@@ -26,19 +30,39 @@ type listRow struct {
 	Others  int                // number of consuming groups not in Readers
 }
 
+// Marks returns the labels beside the topic's name, which the filter finds too.
+func (t listRow) Marks() (marks []string) {
+	if t.Internal {
+		marks = append(marks, "internal")
+	}
+	if t.Compacted {
+		marks = append(marks, "compacted")
+	}
+	if t.Bucket {
+		marks = append(marks, "bucket")
+	}
+	if t.Mirror != "" {
+		marks = append(marks, "mirror")
+	} else if t.ReadOnly {
+		marks = append(marks, "read-only")
+	}
+	return marks
+}
+
 var topicTable = page.TableSpec[listRow]{
-	Noun: "topic", Sort: "name", Text: func(t listRow) string { return t.Topic },
+	Noun: "topic", Sort: "name", Text: func(t listRow) string { return t.Topic + " " + strings.Join(t.Marks(), " ") },
 	Columns: []page.Column[listRow]{
 		{Key: "name", Title: "Topic", Compare: func(a, b listRow) int {
 			last := map[bool]int{true: 1}
 			return cmp.Or(last[a.Internal]-last[b.Internal], cmp.Compare(a.Topic, b.Topic))
 		}},
+		{Key: "records", Title: "Records", Number: true, Compare: page.CompareBy(func(t listRow) int64 { return t.Records.N })},
 		{Key: "partitions", Title: "Partitions", Number: true, Wide: true, Compare: page.CompareBy(func(t listRow) int { return t.Partitions })},
 		{Key: "replicas", Title: "Replicas", Number: true, Wide: true, Compare: page.CompareBy(func(t listRow) int { return t.ReplicationFactor })},
 		{Key: "size", Title: "Stored", Number: true, Compare: page.CompareBy(func(t listRow) int64 { return t.Size.N })},
 		{Key: "disk", Title: "On disks", Number: true, Wide: true, Compare: page.CompareBy(func(t listRow) int64 { return t.LocalBytes.N })},
 		{Key: "bucket", Title: "In the store", Number: true, Wide: true, Compare: page.CompareBy(func(t listRow) int64 { return t.RemoteBytes.N })},
-		{Key: "in", Title: "In", Number: true, Compare: page.CompareBy(func(t listRow) int64 { return t.In.N })},
+		{Key: "in", Title: "In", Number: true, Wide: true, Compare: page.CompareBy(func(t listRow) int64 { return t.In.N })},
 		{Key: "out", Title: "Out", Number: true, Wide: true, Compare: page.CompareBy(func(t listRow) int64 { return t.Out.N })},
 		{Key: "groups", Title: "Groups", Wide: true, Compare: page.CompareBy(func(t listRow) int { return -len(t.Readers) - t.Others })},
 		{Key: "lag", Title: "Largest lag", Number: true, Compare: page.CompareBy(func(t listRow) int64 { return t.Lag.N })},
@@ -94,7 +118,14 @@ func serveList(w http.ResponseWriter, r *http.Request) {
 	var l topic.Listing
 	var err error
 	c := visit.Client(r)
+	var traits map[string]report.TopicTraits
+	var counts map[string]report.RecordCount
+	var traitsErr, countsErr error
+	var parts sync.WaitGroup
+	parts.Go(func() { traits, traitsErr = topic.FetchTraits(r.Context(), visit.Client(r), "") })
+	parts.Go(func() { counts, countsErr = topic.FetchRecordCounts(r.Context(), visit.Client(r)) })
 	a := readTrafficAndGroupsDuring(r, func() { l, err = topic.List(r.Context(), c, true) })
+	parts.Wait()
 	if err != nil {
 		page.RenderError(w, r, page.Topics, err)
 		return
@@ -105,13 +136,17 @@ func serveList(w http.ResponseWriter, r *http.Request) {
 	missing := missingData{Stale: c.Stale, Unanswered: l.Unanswered}
 	missing.add("sizes", cmp.Or(l.LocalErr, l.RemoteErr))
 	missing.add("traffic", a.TrafficErr)
+	missing.add("counts of records", countsErr)
+	missing.add("kinds of topics", traitsErr)
 	missing.add("some groups", a.Groups.Err)
 	rows := make([]listRow, len(l.Topics))
 	for i, t := range l.Topics {
 		readers := a.Groups.readers[t.Topic]
 		slices.SortStableFunc(readers, func(a, b *consumingGroup) int { return cmp.Compare(b.Lag.N, a.Lag.N) })
 		shown := min(len(readers), listedGroupsMax)
+		count, counted := counts[t.Topic]
 		rows[i] = listRow{
+			TopicTraits: traits[t.Topic], Records: output.OptionalInt{N: int64(count.Offsets), OK: counted}, Sparse: count.Sparse && count.Offsets > 0,
 			Summary: t, Size: output.OptionalInt{N: t.LocalBytes.N + t.RemoteBytes.N, OK: t.LocalBytes.OK && t.RemoteBytes.OK},
 			Readers: readers[:shown], Others: len(readers) - shown,
 		}

@@ -69,7 +69,6 @@ type topicView struct {
 	Gaps       missingData
 	Err        error
 	Tiered     bool
-	Mirror     string // "" for an ordinary topic
 	WritePath  string // "" if the configs cannot be read
 	Schemas    []schemas.TopicSchema
 	SchemasErr error
@@ -102,7 +101,6 @@ func servePartitions(w http.ResponseWriter, r *http.Request, h heading) {
 		page.RenderError(w, r, page.Topics, err)
 		return
 	}
-	v.Mirror = status.Mirror
 	v.WritePath = topicWritePathConfig(r, h.Name, status, v.Err != nil)
 	v.Gaps, v.Tiered = missingData{Stale: c.Stale, Unanswered: status.Unanswered}, status.Tiered
 	if v.Err == nil {

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"strandline/admin/output"
+	"strandline/admin/report"
+	"strandline/admin/topic"
 	"strandline/server/console/page"
 	"strandline/server/console/visit"
 )
@@ -33,7 +35,8 @@ func Routes(mux *http.ServeMux) {
 // heading holds the data for the header that all pages of a topic share.
 type heading struct {
 	Name, Tab string
-	ReadOnly  bool
+	ReadOnly  bool // the console is read-only
+	Traits    report.TopicTraits
 }
 
 // withTopicName passes the topic in the URL to serve. Without a topic it redirects to the list.
@@ -44,7 +47,9 @@ func withTopicName(serve func(http.ResponseWriter, *http.Request, heading)) http
 			http.Redirect(w, r, page.Topics.Path, http.StatusSeeOther)
 			return
 		}
-		serve(w, r, heading{Name: name, ReadOnly: visit.FromRequest(r).ReadOnly})
+		// Without traits, the page offers every action, and the broker refuses those that it must.
+		traits, _ := topic.FetchTraits(r.Context(), visit.Client(r), name)
+		serve(w, r, heading{Name: name, ReadOnly: visit.FromRequest(r).ReadOnly, Traits: traits[name]})
 	}
 }
 
