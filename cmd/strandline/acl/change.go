@@ -17,6 +17,9 @@ import (
 
 const grantHelp = `Grant rights, by operation or by preset. Granting a right again changes nothing.
 
+With allow.everyone.if.no.acl.found=true, the first ACL on a resource closes it to all
+other clients. The command warns if it can see that; --dry-run warns in advance.
+
   strandline acl grant --principal alice --producer --topic orders
   strandline acl grant --principal alice --producer --topic orders --transactional-id pay-1
   strandline acl grant --principal bob --consumer --topic orders --group billing
@@ -72,6 +75,7 @@ func newGrantCommand(c *client.Flags) *cobra.Command {
 }
 
 func grant(ctx context.Context, c *client.Flags, acls []access.ACL, dryRun bool) error {
+	warnOfClosing(ctx, c, acls)
 	if dryRun {
 		return printACLs(c, "would grant", acls)
 	}

@@ -1,0 +1,149 @@
+package acl
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	ops "strandline/admin/acl"
+	"strandline/admin/client"
+	"strandline/metadata/access"
+)
+
+const (
+	allowEveryoneKey = "allow.everyone.if.no.acl.found"
+	// closingCheckTimeout bounds the questions behind a warning, which must not keep a grant from working.
+	closingCheckTimeout = 5 * time.Second
+)
+
+// openness says whether a cluster opens the resources that have no ACL to everyone.
+type openness int
+
+const (
+	notKnownToBeOpen openness = iota
+	maybeOpen                 // Apache Kafka shows that the key is set, but hides its value
+	open
+)
+
+// warnOfClosing ignores all failures, so a dry run still works without a broker.
+func warnOfClosing(ctx context.Context, c *client.Flags, acls []access.ACL) {
+	ctx, cancel := context.WithTimeout(ctx, closingCheckTimeout)
+	defer cancel()
+	_ = c.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {
+		if text := closingWarning(ctx, conn, acls); text != "" {
+			c.Notef("warning: %s", text)
+		}
+		return nil
+	})
+}
+
+// closingWarning returns a warning if it can see that the ACLs would be the first ones on an open resource, and otherwise "".
+func closingWarning(ctx context.Context, conn *client.Connection, acls []access.ACL) string {
+	state := opennessOf(ctx, conn)
+	if state == notKnownToBeOpen {
+		return ""
+	}
+	existing, err := ops.Describe(ctx, conn, ops.MatchAll)
+	closed := newlyCovered(existing, acls)
+	if err != nil || len(closed) == 0 {
+		return ""
+	}
+	cause := "the cluster has " + allowEveryoneKey + "=true, so"
+	if state == maybeOpen {
+		cause = "the cluster sets " + allowEveryoneKey + " and hides its value; if it is true,"
+	}
+	return fmt.Sprintf("%s a first ACL locks out every client that has no ACL of its own, even if it allows or denies something else; this affects %s; revoking these ACLs undoes it",
+		cause, strings.Join(closed, ", "))
+}
+
+// opennessOf asks only what the caller may ask, so that it causes no denials in the audit log.
+func opennessOf(ctx context.Context, conn *client.Connection) openness {
+	req := kmsg.NewPtrDescribeClusterRequest()
+	req.IncludeClusterAuthorizedOperations = true
+	cluster, err := req.RequestWith(ctx, conn)
+	if err == nil && cluster.ClusterAuthorizedOperations&(1<<kmsg.ACLOperationDescribeConfigs) == 0 {
+		if cluster.ClusterAuthorizedOperations&(1<<kmsg.ACLOperationDescribe) != 0 && seesTopicWithoutACL(ctx, conn) {
+			return open
+		}
+		return notKnownToBeOpen
+	}
+	admin := kadm.NewClient(conn.Client)
+	meta, err := admin.BrokerMetadata(ctx)
+	if err != nil || len(meta.Brokers) == 0 {
+		return notKnownToBeOpen
+	}
+	described, _ := admin.DescribeBrokerConfigs(ctx, meta.Brokers[0].NodeID) // a failure describes nothing
+	for _, broker := range described {
+		for _, c := range broker.Configs {
+			switch {
+			case c.Key != allowEveryoneKey:
+			case c.Value == nil:
+				return maybeOpen
+			case strings.EqualFold(strings.TrimSpace(*c.Value), "true"):
+				return open
+			}
+		}
+	}
+	return notKnownToBeOpen
+}
+
+// seesTopicWithoutACL shows an open cluster to a caller that is no super user.
+func seesTopicWithoutACL(ctx context.Context, conn *client.Connection) bool {
+	existing, err := ops.Describe(ctx, conn, ops.MatchAll)
+	if err != nil {
+		return false
+	}
+	topics, _ := kadm.NewClient(conn.Client).ListTopics(ctx) // a failure lists nothing
+	return slices.ContainsFunc(topics.Names(), func(name string) bool {
+		return !anyContains(existing, access.ACL{Resource: access.Topic, Pattern: access.Literal, Name: name})
+	})
+}
+
+// newlyCovered names the patterns of the new ACLs that reach a resource without any ACL so far. It leaves out those that
+// the new ACLs open to everyone again.
+func newlyCovered(existing, acls []access.ACL) (names []string) {
+	opening := slices.DeleteFunc(slices.Clone(acls), func(a access.ACL) bool {
+		return a.Principal != "User:*" || a.Host != access.Wildcard || a.Operation != access.All || a.Permission != access.Allow
+	})
+	for _, a := range acls {
+		if !anyContains(existing, a) && !anyContains(opening, a) {
+			names = append(names, patternText(a))
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// anyContains reports whether one of the ACLs applies to every resource that a applies to.
+func anyContains(acls []access.ACL, a access.ACL) bool {
+	return slices.ContainsFunc(acls, func(outer access.ACL) bool {
+		switch {
+		case outer.Resource != a.Resource:
+			return false
+		case isWildcard(outer):
+			return true
+		case isWildcard(a):
+			return false
+		}
+		return outer.Covers(a.Name) && (outer.Pattern == access.Prefixed || a.Pattern == access.Literal)
+	})
+}
+
+func isWildcard(a access.ACL) bool { return a.Pattern == access.Literal && a.Name == access.Wildcard }
+
+func patternText(a access.ACL) string {
+	switch {
+	case a.Resource == access.Cluster:
+		return "the cluster"
+	case isWildcard(a):
+		return fmt.Sprintf("every %s without an ACL", a.Resource)
+	case a.Pattern == access.Prefixed:
+		return fmt.Sprintf("every %s that begins with %q and has no ACL", a.Resource, a.Name)
+	}
+	return fmt.Sprintf("%s %q", a.Resource, a.Name)
+}
