@@ -6,7 +6,7 @@
 // a producer id gets bit 52, and the checksum is computed again.
 //
 // The rules do no I/O and are given the time. broker/mirror/fetcher runs those of records. broker/mirrorcoord runs
-// those of topics, groups, ACLs and promotion.
+// those of topics, groups, ACLs and promotion, and reads the Inventory of what stays at the source.
 //
 // Goroutines: none.
 //

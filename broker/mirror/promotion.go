@@ -24,7 +24,9 @@ const (
 const CodeChecksTimedOut finding.Code = "checks-have-timed-out"
 
 // IsFinal reports whether an obstacle stays until an operator removes it.
-func IsFinal(f finding.Finding) bool { return f.Code == CodeTopicStopped || f.Code == CodeNameTaken }
+func IsFinal(f finding.Finding) bool {
+	return f.Code == CodeTopicStopped || f.Code == CodeNameTaken || f.Code == CodeGroupsHidden
+}
 
 // Observation is one look at both clusters, for the topics that are to be promoted.
 type Observation struct {

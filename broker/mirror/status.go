@@ -106,6 +106,12 @@ type Change struct {
 	Rate       *int64            `json:"rate,omitempty"`
 }
 
+// Changed is the outcome of a Change.
+type Changed struct {
+	// Notes come from a look at the source of a new mirror, whose status has them only after the first round.
+	Notes []finding.Finding `json:"notes,omitempty"`
+}
+
 // Promotion is the plan or the outcome of one attempt to promote or fail over.
 type Promotion struct {
 	Topics []TopicStatus `json:"topics"` // the chosen topics, as they were before the change

@@ -23,7 +23,7 @@ func NewSelection(topics, exclude, groups string) (Selection, error) {
 	for i, pattern := range []string{cmp.Or(topics, ".*"), exclude, cmp.Or(groups, ".*")} {
 		_, err := regexp.Compile(pattern) // alone, so that it cannot close the group below
 		if err == nil {
-			compiled[i], err = regexp.Compile("^(?s:" + pattern + ")$")
+			compiled[i], err = matchWhole(pattern)
 		}
 		if err != nil {
 			return Selection{}, err
@@ -37,8 +37,11 @@ var unflaggedInternalTopics = []string{"__remote_log_metadata", "__amazon_msk_ca
 
 // Topic reports whether a topic is selected. Internal topics never are.
 func (s Selection) Topic(name string) bool {
-	internal := cluster.IsInternalTopic(name) || slices.Contains(unflaggedInternalTopics, name)
-	return !internal && s.topics.MatchString(name) && !s.exclude.MatchString(name)
+	return !isInternal(name) && s.topics.MatchString(name) && !s.exclude.MatchString(name)
+}
+
+func isInternal(topic string) bool {
+	return cluster.IsInternalTopic(topic) || slices.Contains(unflaggedInternalTopics, topic)
 }
 
 // Group reports whether a group is selected.
@@ -73,6 +76,8 @@ type SourceTopic struct {
 	ID         cluster.TopicID // zero if the source has no topic ids
 	Partitions []SourcePartition
 	Configs    map[string]string // the effective values; nil if they were not read
+	// UncopiedConfigs are the topic's own settings that a mirror does not copy. They are read with Configs.
+	UncopiedConfigs map[string]string
 }
 
 // SourcePartition counts the replicas of a partition at the source.

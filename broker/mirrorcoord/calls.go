@@ -14,10 +14,11 @@ import (
 
 // The calls between brokers.
 const (
-	statesMethod    = "mirror.states"
-	lastRoundMethod = "mirror.last-round"
-	promoteMethod   = "mirror.promote"
-	writableMethod  = "mirror.writable"
+	statesMethod     = "mirror.states"
+	lastRoundMethod  = "mirror.last-round"
+	leftBehindMethod = "mirror.left-behind"
+	promoteMethod    = "mirror.promote"
+	writableMethod   = "mirror.writable"
 )
 
 const (

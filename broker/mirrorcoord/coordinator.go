@@ -74,6 +74,7 @@ func New(cfg Config) *Coordinator {
 	c := &Coordinator{cfg: cfg, stop: stop, workers: map[string]*worker{}}
 	register(c, statesMethod, c.localStates)
 	register(c, lastRoundMethod, c.localLastRound)
+	register(c, leftBehindMethod, c.localLeftBehind)
 	register(c, promoteMethod, c.promoteLocally)
 	register(c, writableMethod, c.countWritable)
 	c.running.Go(func() {

@@ -5,8 +5,10 @@
 // with this cluster afresh, so another broker can take over at any moment. Only the findings of the last round are kept,
 // for the status. Promotions run on the mirror coordinator too, so that no older round can undo what they have checked.
 //
-// Goroutines: one that follows the metadata. The mirror coordinator has two more for each mirror, so that neither a slow
-// source nor a slow registry delays anything else. Close ends them all.
+// On every broker, a NameGuard keeps automatic topic creation from the names that mirrors need.
+//
+// Goroutines: one that follows the metadata. The mirror coordinator has three more for each mirror: for the rounds,
+// for the schemas, and for the survey of what stays at the source. So none of them delays another. Close ends them all.
 //
 // Errors: a round reports its failures as findings, and the next round tries again.
 package mirrorcoord

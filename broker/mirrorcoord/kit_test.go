@@ -1,6 +1,7 @@
 package mirrorcoord
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"fmt"
@@ -76,6 +77,8 @@ type facts struct {
 	refusedSchemas []string
 	readOnlyBroker cluster.BrokerID // its partitions take no writes
 	catchUpErr     error
+
+	clusterOperations int32 // of the mirror's user at the source
 }
 
 // inWorld runs a test in a synctest bubble, between the mirror's first two rounds.
@@ -86,6 +89,8 @@ func inWorld(t *testing.T, test func(t *testing.T, w *world)) {
 			sourceEnds: map[string]cluster.Offset{"orders": 10, "payments": 20},
 			copiedEnds: map[string]cluster.Offset{"orders": 10, "payments": 20},
 			committed:  7,
+
+			clusterOperations: 1 << kmsg.ACLOperationDescribe,
 		}
 		w.img.Store(image.Empty())
 		w.apply(command.ControllerStarted{Node: 1}, command.ClusterCreated{ClusterID: "own"})
@@ -329,7 +334,7 @@ func (w *world) writable(broker cluster.BrokerID, tp cluster.TopicPartition) boo
 	return !topic.IsMirror() && broker != w.now().readOnlyBroker
 }
 
-// serveSource is the source's only broker. It reads only the header of a request, and answers with all that it has.
+// serveSource is the source's only broker. It decodes only the header of a request, and answers with all that it has.
 func (w *world) serveSource(conn net.Conn) {
 	defer conn.Close()
 	for size := uint32(0); binary.Read(conn, binary.BigEndian, &size) == nil; {
@@ -339,19 +344,23 @@ func (w *world) serveSource(conn net.Conn) {
 		}
 		resp := kmsg.ResponseForKey(int16(binary.BigEndian.Uint16(req)))
 		resp.SetVersion(int16(binary.BigEndian.Uint16(req[2:])))
-		w.answer(resp)
+		w.answer(resp, bytes.Contains(req, []byte("orders")) || bytes.Contains(req, []byte("payments")))
 		correlationID := req[4:8:8]
+		if resp.IsFlexible() && resp.Key() != kmsg.ApiVersions.Int16() {
+			correlationID = append(correlationID, 0) // no tagged fields
+		}
 		body := resp.AppendTo(correlationID)
 		_, _ = conn.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(body))), body...))
 	}
 }
 
-// sourceVersions are old enough for response headers without tagged fields.
 var sourceVersions = map[kmsg.Key]int16{
 	kmsg.ApiVersions: 4, kmsg.Metadata: 7, kmsg.DescribeConfigs: 2, kmsg.ListOffsets: 3, kmsg.ListGroups: 2, kmsg.FindCoordinator: 2, kmsg.OffsetFetch: 5,
+	kmsg.DescribeCluster: 0,
 }
 
-func (w *world) answer(resp kmsg.Response) {
+// answer records a request for configs as a step only if it names a topic, which the survey's requests do not.
+func (w *world) answer(resp kmsg.Response, namesTopic bool) {
 	switch r := resp.(type) {
 	case *kmsg.ApiVersionsResponse:
 		for key, version := range sourceVersions {
@@ -365,7 +374,9 @@ func (w *world) answer(resp kmsg.Response) {
 			r.Topics = append(r.Topics, kmsg.MetadataResponseTopic{Topic: &topic, Partitions: partitions})
 		}
 	case *kmsg.DescribeConfigsResponse:
-		_ = w.step(readConfigs)
+		if namesTopic {
+			_ = w.step(readConfigs)
+		}
 		var configs []kmsg.DescribeConfigsResponseResourceConfig
 		for key, value := range topicConfigs {
 			configs = append(configs, kmsg.DescribeConfigsResponseResourceConfig{Name: key, Value: &value})
@@ -380,6 +391,8 @@ func (w *world) answer(resp kmsg.Response) {
 		}
 	case *kmsg.ListGroupsResponse:
 		r.Groups = []kmsg.ListGroupsResponseGroup{{Group: "billing", ProtocolType: "consumer"}}
+	case *kmsg.DescribeClusterResponse:
+		r.ClusterAuthorizedOperations = w.now().clusterOperations
 	case *kmsg.FindCoordinatorResponse:
 		r.Host, r.Port = "source", 9092
 	case *kmsg.OffsetFetchResponse:

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"strandline/broker/mirror"
@@ -28,6 +29,8 @@ type PromotionRequest struct {
 	Mirror  string
 	Topics  []string // none: all topics, and the mirror is deleted
 	Execute bool     // false: only plan
+	// AllowHiddenGroups lets a promotion go on although the source may not list all of its groups.
+	AllowHiddenGroups bool
 	// Timeout limits the checks, but not the change that follows them. With 0, only checksTimeout applies.
 	Timeout time.Duration
 }
@@ -98,9 +101,11 @@ func (c *Coordinator) promoteLocally(ctx context.Context, req PromotionRequest) 
 	ctx, stop := context.WithTimeoutCause(ctx, cmp.Or(req.Timeout, checksTimeout), errRequestTimeout)
 	defer stop()
 	changeBegan := false
+	asked := time.Now()
 	busy := w.roundTurn.run(ctx, func() {
 		var checked mirror.Observation
 		checked, p, err = w.check(ctx, req)
+		p.Notes = append(p.Notes, w.leftBehind(req, asked)...)
 		if changeBegan = err == nil && len(p.Obstacles) == 0 && req.Execute; changeBegan {
 			p, err = w.promote(context.WithoutCancel(ctx), req, checked, p) // it is finished even if the command has gone
 		}
@@ -123,9 +128,13 @@ func (w *worker) check(ctx context.Context, req PromotionRequest) (mirror.Observ
 	if err == nil && len(p.Obstacles) == 0 && w.settings.Schemas != "" {
 		p.Obstacles = w.copySchemas(ctx, true) // after the records, so that it finds every id that they use
 	}
+	if err == nil && !req.Execute {
+		w.refreshInventoryWithin(ctx, mirror.StandstillPeriod)
+	}
 	if err != nil || len(p.Obstacles) > 0 || !req.Execute {
 		return first, p, err
 	}
+	w.refreshInventoryWithin(ctx, mirror.StandstillPeriod-time.Since(since)) // in the time that must pass anyway
 	if !chans.Sleep(ctx, mirror.StandstillPeriod-time.Since(since)) {
 		return first, p, ctx.Err()
 	}
@@ -169,6 +178,12 @@ func (w *worker) observe(ctx context.Context, req PromotionRequest) (o mirror.Ob
 	p.Obstacles = slices.DeleteFunc(slices.Clone(r.problems), func(f finding.Finding) bool { return len(f.Topics) > 0 && !req.includes(f.Topics[0]) })
 	if r.listed != nil {
 		o.Ends = r.source.ends(ctx, o.Topics)
+		hidden := r.clusterRight.Obstacles(r.selection, r.groupNames)
+		if req.AllowHiddenGroups || len(hidden) == 0 {
+			p.Notes = append(p.Notes, r.clusterRight.Notes()...)
+		} else {
+			p.Obstacles = append(p.Obstacles, hidden...)
+		}
 		p.Obstacles = append(p.Obstacles, o.Obstacles()...)
 	}
 	p.Final = slices.ContainsFunc(p.Obstacles, mirror.IsFinal)
@@ -186,12 +201,16 @@ func (c *Coordinator) FailOver(ctx context.Context, req PromotionRequest) (p mir
 		return p, err
 	}
 	var last roundSummary
+	var leftBehind []finding.Finding
 	if _, ok := img.Mirror(req.Mirror); ok {
+		var asking sync.WaitGroup
+		asking.Go(func() { leftBehind = c.askLeftBehind(ctx, req) })
 		last = c.lastRound(ctx, req.Mirror)
+		asking.Wait()
 	}
 	o.States, _ = c.states(ctx, req.Mirror)
 	p = req.plan(img, o, append([]mirror.GroupStatus{}, last.Groups...))
-	p.Notes = slices.Concat(o.AbortedTransactions(), p.Notes, last.Problems, last.Notes)
+	p.Notes = slices.Concat(o.AbortedTransactions(), p.Notes, last.Problems, last.Notes, leftBehind)
 	if !req.Execute {
 		return p, nil
 	}

@@ -410,3 +410,31 @@ func TestFailedFailoverCanBeRepeated(t *testing.T) {
 		})
 	}
 }
+
+func TestGroupsThatMayBeHiddenStopOnlyAPromotion(t *testing.T) {
+	for want, operations := range map[finding.Code]int32{mirror.CodeGroupsHidden: 0, "source-does-not-tell-rights": operationsNotTold} {
+		t.Run(string(want), func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				w.set(func(f *facts) { f.clusterOperations = operations })
+				statuses, _ := w.brokers[2].Status(t.Context(), oldMirror.Name, "")
+				require.Contains(t, codesOf(statuses[0].Notes), want)
+				p, err := w.brokers[2].Promote(t.Context(), wholeMirror)
+				require.NoError(t, err)
+				require.Equal(t, []finding.Code{want}, codesOf(p.Obstacles))
+				requireUnchanged(t, w, p)
+
+				p, err = w.brokers[2].FailOver(t.Context(), PromotionRequest{Mirror: oldMirror.Name, Topics: []string{"payments"}, Execute: true})
+				require.NoError(t, err)
+				require.True(t, p.Done)
+				require.Contains(t, codesOf(p.Notes), want)
+
+				req := wholeMirror
+				req.AllowHiddenGroups = true
+				p, err = w.brokers[2].Promote(t.Context(), req)
+				require.NoError(t, err)
+				requireWholeMirrorPromoted(t, w, p)
+				require.Contains(t, codesOf(p.Notes), want)
+			})
+		})
+	}
+}

@@ -39,6 +39,8 @@ type round struct {
 
 	listed         map[string]mirror.SourceTopic // nil if the source did not answer
 	groups         []mirror.GroupCopy
+	groupNames     []string // all that the source lists
+	clusterRight   mirror.ClusterRight
 	problems       []finding.Finding
 	patternNotes   []finding.Finding
 	aclNotes       []finding.Finding
@@ -234,7 +236,9 @@ func (r *round) copyGroups(ctx context.Context, topics []mirror.Topic, states fu
 			ids[t.Name] = t.ID
 		}
 	}
+	r.clusterRight = r.source.clusterRight(ctx) // first, so that a right that is granted meanwhile does not vouch for an older listing
 	groups, listed, err := r.source.groups(ctx, r.selection, wanted)
+	r.groupNames = listed
 	if err != nil {
 		r.report(mirror.Finding("groups-are-not-read", "cannot read the offsets of all of the source's groups: %v", err))
 	} else {

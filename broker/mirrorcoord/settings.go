@@ -28,7 +28,7 @@ func iamNotes(m request.Mirror) []finding.Finding {
 }
 
 // Create logs in at the source, and then creates a mirror.
-func (c *Coordinator) Create(ctx context.Context, name string, change mirror.Change) error {
+func (c *Coordinator) Create(ctx context.Context, name string, change mirror.Change) (mirror.Changed, error) {
 	m, err := changed(request.Mirror{Name: name}, change)
 	if err == nil {
 		_, err = c.submit(ctx, request.CreateMirror{Mirror: m, ValidateOnly: true})
@@ -39,7 +39,22 @@ func (c *Coordinator) Create(ctx context.Context, name string, change mirror.Cha
 	if err == nil {
 		_, err = c.submit(ctx, request.CreateMirror{Mirror: m})
 	}
-	return err
+	if err != nil {
+		return mirror.Changed{}, err
+	}
+	return mirror.Changed{Notes: c.notesOnRights(ctx, name)}, nil
+}
+
+// notesOnRights returns nothing after a failure, because the mirror exists by then, and its status will tell.
+func (c *Coordinator) notesOnRights(ctx context.Context, name string) []finding.Finding {
+	if _, err := c.currentImage(ctx); err != nil {
+		return nil
+	}
+	source, err := c.sourceReader(name)
+	if err != nil {
+		return nil
+	}
+	return source.clusterRight(ctx).Notes()
 }
 
 // Alter changes a mirror's settings. It needs the source only for a change of an address or of the login.

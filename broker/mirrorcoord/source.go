@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
@@ -18,8 +19,14 @@ import (
 	"strandline/metadata/access"
 )
 
-// namesPerRequest bounds the topics or groups in one request to the source or the controller.
-const namesPerRequest = 200
+const (
+	// namesPerRequest bounds the topics or groups in one request to the source or the controller.
+	namesPerRequest = 200
+	// shareProtocol is the protocol type with which a source lists its share groups.
+	shareProtocol = "share"
+	// operationsNotTold stands in a response in place of the authorized operations.
+	operationsNotTold = math.MinInt32
+)
 
 // sourceReader reads a source's metadata and offsets.
 type sourceReader struct{ client *kgo.Client }
@@ -80,13 +87,44 @@ func partitionsOf(t kmsg.MetadataResponseTopic) ([]mirror.SourcePartition, error
 	return partitions, kerr.ErrorForCode(t.ErrorCode)
 }
 
-// addConfigs reads the configs of the named topics into topics, and returns the error of each that it could not read.
-func (s sourceReader) addConfigs(ctx context.Context, topics map[string]mirror.SourceTopic, names []string) map[string]error {
-	failed := map[string]error{}
+// clusterRight asks whether the mirror's user has Describe on the source's cluster.
+func (s sourceReader) clusterRight(ctx context.Context) mirror.ClusterRight {
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	defer cancel()
+	switch operations := s.clusterOperations(ctx); {
+	case operations == operationsNotTold:
+		return mirror.RightUnknown
+	case operations&(1<<kmsg.ACLOperationDescribe) == 0:
+		return mirror.RightMissing
+	}
+	return mirror.RightGranted
+}
+
+// clusterOperations returns a bit for each allowed operation. Kafka tells them in DescribeCluster from 2.8 on, and in Metadata from 2.3 to 2.7.
+func (s sourceReader) clusterOperations(ctx context.Context) int32 {
+	describe := kmsg.NewPtrDescribeClusterRequest()
+	describe.IncludeClusterAuthorizedOperations = true
+	if resp, err := describe.RequestWith(ctx, s.client); err == nil && resp.ErrorCode == 0 {
+		return resp.ClusterAuthorizedOperations
+	}
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = []kmsg.MetadataRequestTopic{}
+	req.IncludeClusterAuthorizedOperations = true
+	if resp, err := s.metadata(ctx, req); err == nil && resp.Version >= 8 && resp.Version <= 10 {
+		return resp.AuthorizedOperations
+	}
+	return operationsNotTold
+}
+
+type sourceConfig = kmsg.DescribeConfigsResponseResourceConfig
+
+// configs describes the named resources of one type, and returns the error of each that it could not read.
+func (s sourceReader) configs(ctx context.Context, kind kmsg.ConfigResourceType, names []string) (described map[string][]sourceConfig, failed map[string]error) {
+	described, failed = map[string][]sourceConfig{}, map[string]error{}
 	for names := range slices.Chunk(names, namesPerRequest) {
 		req := kmsg.NewPtrDescribeConfigsRequest()
 		for _, name := range names {
-			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name})
+			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kind, ResourceName: name})
 		}
 		resp, err := req.RequestWith(ctx, s.client)
 		for _, name := range names {
@@ -96,21 +134,40 @@ func (s sourceReader) addConfigs(ctx context.Context, topics map[string]mirror.S
 			continue
 		}
 		for _, r := range resp.Resources {
-			switch t := topics[r.ResourceName]; {
+			switch {
 			case failed[r.ResourceName] == nil: // not asked for
 			case r.ErrorCode != 0:
 				failed[r.ResourceName] = kerr.ErrorForCode(r.ErrorCode)
 			default:
-				t.Configs = map[string]string{}
-				for _, c := range r.Configs {
-					if c.Value != nil {
-						t.Configs[c.Name] = *c.Value
-					}
-				}
-				topics[r.ResourceName] = t
+				described[r.ResourceName] = r.Configs
 				delete(failed, r.ResourceName)
 			}
 		}
+	}
+	return described, failed
+}
+
+// valuesOf returns the wanted configs that have a value. The result is not nil.
+func valuesOf(configs []sourceConfig, wanted func(sourceConfig) bool) map[string]string {
+	values := map[string]string{}
+	for _, c := range configs {
+		if c.Value != nil && wanted(c) {
+			values[c.Name] = *c.Value
+		}
+	}
+	return values
+}
+
+// addConfigs reads the configs of the named topics into topics, and returns the error of each that it could not read.
+func (s sourceReader) addConfigs(ctx context.Context, topics map[string]mirror.SourceTopic, names []string) map[string]error {
+	described, failed := s.configs(ctx, kmsg.ConfigResourceTypeTopic, names)
+	for name, configs := range described {
+		t := topics[name]
+		t.Configs = valuesOf(configs, func(sourceConfig) bool { return true })
+		t.UncopiedConfigs = valuesOf(configs, func(c sourceConfig) bool {
+			return c.Source == kmsg.ConfigSourceDynamicTopicConfig && mirror.IsUncopiedKey(c.Name)
+		})
+		topics[name] = t
 	}
 	return failed
 }
@@ -154,7 +211,7 @@ func (s sourceReader) groups(ctx context.Context, selection mirror.Selection, wa
 	listing, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	listed, err := admin.ListGroups(listing)
-	names := slices.DeleteFunc(listed.Groups(), func(name string) bool { return !selection.Group(name) || listed[name].ProtocolType == "share" })
+	names := slices.DeleteFunc(listed.Groups(), func(name string) bool { return !selection.Group(name) || listed[name].ProtocolType == shareProtocol })
 	for names := range slices.Chunk(names, namesPerRequest) {
 		answers := admin.FetchManyOffsets(kadm.RequireStable(ctx), names...)
 		for _, name := range names {

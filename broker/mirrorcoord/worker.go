@@ -36,7 +36,9 @@ type worker struct {
 
 	mu             sync.Mutex
 	last           roundSummary
-	patternNotes   []finding.Finding
+	listingNotes   []finding.Finding
+	sourceTopics   map[string]mirror.SourceTopic // of the last full round that got a listing
+	inventory      mirror.Inventory
 	schemaProblems []finding.Finding
 }
 
@@ -66,6 +68,7 @@ func (c *Coordinator) startWorker(ctx context.Context, m request.Mirror) *worker
 	ctx, stop := context.WithCancel(ctx)
 	w := &worker{Coordinator: c, settings: m, lifetime: ctx, stop: stop, wake: make(chan struct{}, 1), roundTurn: make(turn, 1), raises: mirror.RetentionRaises{}}
 	c.running.Go(func() { w.runRounds(ctx) })
+	c.running.Go(func() { w.runSurveys(ctx) })
 	c.running.Go(func() {
 		for more := m.Schemas != ""; more; more = chans.Sleep(ctx, fullRoundInterval) {
 			w.copySchemas(ctx, false)
@@ -113,10 +116,13 @@ func (w *worker) runRound(ctx context.Context, full bool) *round {
 	w.logNew(w.last.Problems, r.problems)
 	w.last.Began, w.last.Problems = began, r.problems
 	if r.listed != nil {
-		w.patternNotes = r.patternNotes
+		w.listingNotes = slices.Concat(r.clusterRight.Notes(), r.patternNotes)
 		w.last.CheckedAt, w.last.Groups = began, mirror.GroupStatuses(r.groups, func(string) bool { return true })
 	} else {
 		w.last.Groups = mirror.WithoutComparison(w.last.Groups)
+	}
+	if r.listed != nil && full {
+		w.sourceTopics = withoutConfigs(r.listed)
 	}
 	if r.aclsCompared {
 		w.last.Notes = r.aclNotes
@@ -158,6 +164,6 @@ func (w *worker) summary() roundSummary {
 	defer w.mu.Unlock()
 	s := w.last
 	s.Problems = slices.Concat(s.Problems, w.schemaProblems)
-	s.Notes = slices.Concat(w.patternNotes, s.Notes)
+	s.Notes = slices.Concat(w.listingNotes, s.Notes)
 	return s
 }

@@ -92,7 +92,10 @@ func TestMirrorOfKafkaWithZooKeeper(t *testing.T) {
 	require.NoError(t, err)
 	kafka.command("rum=3\n", "produce", "prices", "--key-separator", "=", "--partition", "1")
 
-	strandline.command("", "mirror", "promote", "old", "--execute")
+	promoted := strandline.command("", "mirror", "promote", "old", "--execute")
+	t.Log(promoted)
+	require.Contains(t, promoted, "may not look at what else stays at the source: broker configs and delegation tokens, quotas;")
+	require.NotContains(t, promoted, "could not be")
 	for _, topic := range []string{"orders", "prices"} {
 		kit.AwaitMirrored(t, kafka.writer, strandline.writer, topic, mirrorcheck.Options{})
 	}

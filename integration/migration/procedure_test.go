@@ -154,7 +154,10 @@ func TestMigrationProcedure(t *testing.T) {
 	consumed := len(p.as("billing", kafka).read("billing", "a4"))
 	shop.write(shop.writer, "b1") // so the group moves with lag
 
-	p.follow("1. Prepare the logins")
+	kafka.command("", "quota", "set", "producer_byte_rate=1073741824", "--user", "shop")
+	kafka.command("", "group", "alter", "workers", "--config", "share.auto.offset.reset=earliest")
+
+	require.NotContains(t, p.follow("1. Prepare the logins"), "warning")
 	t.Log(p.follow("2. Start the mirror"))
 	kit.AwaitMirrored(t, kafka.writer, strandline.writer, "orders", mirrorcheck.Options{})
 	kit.AwaitMirrored(t, kafka.writer, strandline.writer, "prices", mirrorcheck.Options{Compacted: true})
@@ -177,6 +180,10 @@ func TestMigrationProcedure(t *testing.T) {
 	promoted := p.follow("4. Move the producers")
 	t.Log(promoted)
 	require.Contains(t, promoted, "Made 3 topics writable, and deleted mirror old")
+	for _, left := range []string{"user shop (producer_byte_rate=1073741824)", "workers (share.auto.offset.reset=earliest)", "ids are not copied: pay;", "segment.ms=100"} {
+		require.Contains(t, promoted, left)
+	}
+	require.NotRegexp(t, "may not look|could not be|broker configs|delegation tokens|lacks Describe", promoted)
 	require.ErrorIs(t, shop.writer.ProduceSync(t.Context(), kgo.StringRecord("forgotten")).FirstErr(), kerr.TopicAuthorizationFailed)
 	for _, topic := range []string{"orders", "prices", "refunds"} {
 		kit.AwaitMirrored(t, kafka.writer, strandline.writer, topic, mirrorcheck.Options{Compacted: topic == "prices"})

@@ -39,13 +39,13 @@ func (r *Reporter) Mirrors(ctx context.Context, q Query) (all report.Mirrors, _ 
 
 // MirrorActions returns the actions on mirrors, by path, for one request with the given body.
 func MirrorActions(mirrors *mirrorcoord.Coordinator, caller authorizer.Rights, body []byte) map[string]Action {
-	change := func(apply func(context.Context, string, mirror.Change) error) Action {
+	change := func(apply func(context.Context, string, mirror.Change) (mirror.Changed, error)) Action {
 		return func(ctx context.Context, query url.Values) (any, error) {
 			var c mirror.Change
 			if json.Unmarshal(body, &c) != nil { // the error could quote credentials
 				return nil, errors.New("the request does not hold a mirror's settings")
 			}
-			return struct{}{}, apply(ctx, query.Get("name"), c)
+			return apply(ctx, query.Get("name"), c)
 		}
 	}
 	end := func(apply func(context.Context, mirrorcoord.PromotionRequest) (mirror.Promotion, error)) Action {
@@ -55,7 +55,10 @@ func MirrorActions(mirrors *mirrorcoord.Coordinator, caller authorizer.Rights, b
 				return nil, errors.New("not authorized: " + caller.Principal + " needs Describe on the topic")
 			}
 			timeout, _ := time.ParseDuration(query.Get("timeout")) // it is optional
-			p, err := apply(ctx, mirrorcoord.PromotionRequest{Mirror: query.Get("name"), Topics: query["topic"], Execute: query.Get("execute") == "true", Timeout: timeout})
+			p, err := apply(ctx, mirrorcoord.PromotionRequest{
+				Mirror: query.Get("name"), Topics: query["topic"], Execute: query.Get("execute") == "true",
+				AllowHiddenGroups: query.Get("allow-hidden-groups") == "true", Timeout: timeout,
+			})
 			p.Topics, p.Groups = v.topics(p.Topics), v.groups(p.Groups)
 			p.Obstacles = v.findings(p.Obstacles)
 			p.Notes = v.findings(p.Notes)
@@ -64,8 +67,10 @@ func MirrorActions(mirrors *mirrorcoord.Coordinator, caller authorizer.Rights, b
 		}
 	}
 	return map[string]Action{
-		report.CreateMirrorPath:   change(mirrors.Create),
-		report.AlterMirrorPath:    change(mirrors.Alter),
+		report.CreateMirrorPath: change(mirrors.Create),
+		report.AlterMirrorPath: change(func(ctx context.Context, name string, c mirror.Change) (mirror.Changed, error) {
+			return mirror.Changed{}, mirrors.Alter(ctx, name, c)
+		}),
 		report.PromoteMirrorPath:  end(mirrors.Promote),
 		report.FailOverMirrorPath: end(mirrors.FailOver),
 		report.DeleteMirrorPath: func(ctx context.Context, query url.Values) (any, error) {

@@ -17,6 +17,7 @@ import (
 	"strandline/admin/report"
 	"strandline/admin/usage"
 	"strandline/broker/mirror"
+	"strandline/internal/finding"
 	"strandline/metadata/config"
 )
 
@@ -166,7 +167,8 @@ func changeMirror(cmd *cobra.Command, c *client.Flags, path, name, pastTense str
 	if err := ops.CheckSupport(cmd.Context(), c); err != nil {
 		return err
 	}
-	if err := requestAction(cmd.Context(), c, path, url.Values{"name": {name}}, change, &struct{}{}); err != nil {
+	var changed mirror.Changed
+	if err := requestAction(cmd.Context(), c, path, url.Values{"name": {name}}, change, &changed); err != nil {
 		return err
 	}
 	var text strings.Builder
@@ -176,8 +178,13 @@ func changeMirror(cmd *cobra.Command, c *client.Flags, path, name, pastTense str
 	} else {
 		m = status.Mirrors[0]
 		fmt.Fprintf(&text, "It has %s so far.\n", output.Pluralize(int64(len(m.Topics)), "topic"))
-		printFindings(&text, "problem", m.Problems)
-		printFindings(&text, "note", m.Notes)
 	}
+	for _, note := range changed.Notes {
+		if !slices.ContainsFunc(m.Notes, func(f finding.Finding) bool { return f.Code == note.Code }) {
+			m.Notes = append(m.Notes, note)
+		}
+	}
+	printFindings(&text, "problem", m.Problems)
+	printFindings(&text, "note", m.Notes)
 	return c.Print(m, fmt.Sprintf("%s mirror %s\n%sWatch it with `%s`.", pastTense, name, &text, c.Command("mirror status "+name)))
 }

@@ -40,15 +40,19 @@ const failoverRisks = `A failover does not ask the source, so the lag above is t
 `
 
 func newPromote(c *client.Flags) *cobra.Command {
-	return (&promotion{Flags: c}).bind(&cobra.Command{
+	p := &promotion{Flags: c}
+	cmd := p.bind(&cobra.Command{
 		Use: "promote NAME", Short: "Make mirror topics writable once they equal the source's",
 		Long: "Make mirror topics writable once they equal the source's. Stop the source's producers first.\n\n" +
 			"All records and group offsets must be copied, no transaction may be open, and the source must not change for 5 s.\n" +
 			"The command waits up to --timeout for that. Otherwise it names the obstacles, changes nothing and exits with 1.\n" +
 			"It also exits with 1 if records reach the source during the change.\n" +
-			"The checks may take 10 s under a shorter --timeout, and a change that has begun is always finished.",
+			"The checks may take 10 s under a shorter --timeout, and a change that has begun is always finished.\n\n" +
+			"The notes name what stays at the source, such as share groups, users and quotas. They do not block the change.",
 		Example: "  strandline mirror promote old\n  strandline mirror promote old --topic orders --execute --timeout 5m",
 	})
+	cmd.Flags().BoolVar(&p.allowHiddenGroups, "allow-hidden-groups", false, "go on although the mirror's user lacks Describe on the source's cluster; groups that it may not describe lose their place")
+	return cmd
 }
 
 func newFailover(c *client.Flags) *cobra.Command {
@@ -64,6 +68,7 @@ type promotion struct {
 	name              string
 	topics            []string
 	failover, execute bool
+	allowHiddenGroups bool
 
 	checksDeadline time.Time // the broker enforces it, because only the broker knows whether the change has begun
 	unanswered     bool      // some request has an unknown outcome
@@ -124,6 +129,9 @@ func (p *promotion) attempt(ctx context.Context) (result mirror.Promotion, err e
 		path = report.FailOverMirrorPath
 	}
 	query := url.Values{"name": {p.name}, "topic": p.topics, "execute": {strconv.FormatBool(p.execute)}}
+	if p.allowHiddenGroups {
+		query.Set("allow-hidden-groups", "true")
+	}
 	err = p.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {
 		query.Set("timeout", max(time.Until(p.checksDeadline), time.Millisecond).String())
 		err := conn.RequestAction(ctx, conn.SeedBrokers()[0], path+"?"+query.Encode(), &result)

@@ -1,0 +1,21 @@
+package mirror
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestWithoutDescribeEachSelectedGroupMustBeListed(t *testing.T) {
+	listed := []string{"billing", "app-1"}
+	for pattern, refused := range map[string]bool{
+		"": true, "audit": true, "billing|audit": true, "shop-.*": true, `billing\|x`: true,
+		"billing": false, "billing|app-.*": false, "app-(1|2)": false, "^$": false,
+	} {
+		s, err := NewSelection("", "", pattern)
+		require.NoError(t, err)
+		require.Equal(t, refused, len(RightMissing.Obstacles(s, listed)) > 0, pattern)
+		require.Equal(t, refused, len(RightUnknown.Obstacles(s, listed)) > 0, pattern)
+		require.Empty(t, RightGranted.Obstacles(s, listed))
+	}
+}

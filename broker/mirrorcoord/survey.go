@@ -1,0 +1,262 @@
+package mirrorcoord
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/broker/mirror"
+	"strandline/internal/cluster"
+	"strandline/metadata/access"
+)
+
+// registryTopic is where Confluent's registry, Karapace and Redpanda keep their schemas by default.
+const registryTopic = "_schemas"
+
+// survey reads once what a source holds and a mirror does not copy. Its parts run at the same time, and each
+// writes its own fields of the inventory.
+type survey struct {
+	sourceReader
+	serves func(kmsg.Key) bool
+	found  mirror.Inventory
+}
+
+// inventory fails only if the source does not answer at all. It notes other failures in the result.
+func (s sourceReader) inventory(ctx context.Context) (mirror.Inventory, error) {
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	defer cancel()
+	v := &survey{sourceReader: s, found: mirror.Inventory{At: time.Now()}}
+	versions, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, s.client)
+	if err != nil {
+		return mirror.Inventory{}, err
+	}
+	v.serves = func(key kmsg.Key) bool {
+		return slices.ContainsFunc(versions.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == key.Int16() })
+	}
+	const describe, describeConfigs = "Describe on the cluster", "DescribeConfigs on the cluster"
+	parts := []struct {
+		what, right string
+		needs       kmsg.Key // a source without this API has no such thing, or cannot list it
+		read        func(context.Context) error
+	}{
+		{"share groups and unselected groups", describe, kmsg.ListGroups, v.readGroups},
+		{"SCRAM users", describe, kmsg.DescribeUserSCRAMCredentials, v.readUsers},
+		{"ACLs", describe, kmsg.DescribeACLs, v.readACLs},
+		{"quotas", describeConfigs, kmsg.DescribeClientQuotas, v.readQuotas},
+		{"broker configs and delegation tokens", describeConfigs, kmsg.DescribeConfigs, v.readBrokerConfigs},
+		{"group configs and client metrics subscriptions", describeConfigs, kmsg.ListConfigResources, v.readConfigResources},
+		{"transactional ids", "Describe on the transactional ids", kmsg.ListTransactions, v.readTransactionalIDs},
+		{"schemas and transactions", "Describe on the topics", kmsg.Metadata, v.readInternalTopics},
+	}
+	errs := make([]error, len(parts))
+	var reading sync.WaitGroup
+	for i, part := range parts {
+		if v.serves(part.needs) {
+			reading.Go(func() { errs[i] = part.read(ctx) })
+		} else if part.needs == kmsg.DescribeUserSCRAMCredentials || part.needs == kmsg.DescribeClientQuotas {
+			errs[i] = errors.New("the source has no request for that") // Kafka had both long before
+		}
+	}
+	reading.Wait()
+	for i, err := range errs {
+		if errors.Is(err, kerr.ClusterAuthorizationFailed) {
+			v.found.Unread = append(v.found.Unread, mirror.Unread{What: parts[i].what, Right: parts[i].right})
+		} else if err != nil {
+			v.found.Unread = append(v.found.Unread, mirror.Unread{What: parts[i].what, Err: err})
+		}
+	}
+	return v.found, nil
+}
+
+func (v *survey) readGroups(ctx context.Context) error {
+	listed, err := kadm.NewClient(v.client).ListGroups(ctx)
+	var shareGroups []string
+	for _, g := range listed.Sorted() {
+		if g.ProtocolType == shareProtocol {
+			shareGroups = append(shareGroups, g.Group)
+		} else {
+			v.found.Groups = append(v.found.Groups, g.Group)
+		}
+	}
+	for names := range slices.Chunk(shareGroups, namesPerRequest) {
+		unfinished := v.unfinishedRecords(ctx, names)
+		for _, name := range names {
+			v.found.ShareGroups = append(v.found.ShareGroups, mirror.ShareGroup{Name: name, Unfinished: unfinished[name]})
+		}
+	}
+	return err
+}
+
+// unfinishedRecords returns the lag of share groups by topic, with -1 for an unknown one. It leaves out the groups that the
+// source does not describe, which are named all the same.
+func (v *survey) unfinishedRecords(ctx context.Context, groups []string) map[string]map[string]int64 {
+	req := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
+	for _, name := range groups {
+		req.Groups = append(req.Groups, kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: name})
+	}
+	all := map[string]map[string]int64{}
+	for _, shard := range v.client.RequestSharded(ctx, req) {
+		resp, ok := shard.Resp.(*kmsg.DescribeShareGroupOffsetsResponse)
+		if !ok || shard.Err != nil {
+			continue
+		}
+		for _, g := range resp.Groups {
+			lags := map[string]int64{}
+			for _, t := range g.Topics {
+				lags[t.Topic] = lagOf(t.Partitions, resp.Version)
+			}
+			all[g.GroupID] = lags
+		}
+	}
+	return all
+}
+
+func lagOf(partitions []kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition, version int16) (sum int64) {
+	for _, p := range partitions {
+		if version < 1 || p.ErrorCode != 0 || p.Lag < 0 {
+			return -1
+		}
+		sum += p.Lag
+	}
+	return sum
+}
+
+func (v *survey) readUsers(ctx context.Context) error {
+	resp, err := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest().RequestWith(ctx, v.client)
+	if err != nil {
+		return err
+	}
+	for _, u := range resp.Results {
+		for _, c := range u.CredentialInfos {
+			v.found.Users = append(v.found.Users, mirror.User{Name: u.User, Mechanism: access.Mechanism(c.Mechanism)})
+		}
+	}
+	return kerr.ErrorForCode(resp.ErrorCode)
+}
+
+func (v *survey) readACLs(ctx context.Context) (err error) {
+	v.found.ACLs, err = v.acls(ctx)
+	if errors.Is(err, kerr.SecurityDisabled) {
+		return nil
+	}
+	return err
+}
+
+func (v *survey) readQuotas(ctx context.Context) error {
+	resp, err := kmsg.NewPtrDescribeClientQuotasRequest().RequestWith(ctx, v.client)
+	if err != nil {
+		return err
+	}
+	for _, e := range resp.Entries {
+		names := map[string]access.Name{}
+		for _, part := range e.Entity {
+			names[part.Type] = access.DefaultName
+			if part.Name != nil {
+				names[part.Type] = access.NameOf(*part.Name)
+			}
+		}
+		entity := access.Entity{User: names["user"], ClientID: names["client-id"], IP: names["ip"]}
+		for _, limit := range e.Values {
+			v.found.Quotas = append(v.found.Quotas, access.Quota{Entity: entity, Key: limit.Key, Value: limit.Value})
+		}
+	}
+	return kerr.ErrorForCode(resp.ErrorCode)
+}
+
+// readBrokerConfigs also learns whether the source issues delegation tokens. A listing of those would hand their secrets to this broker.
+func (v *survey) readBrokerConfigs(ctx context.Context) error {
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = []kmsg.MetadataRequestTopic{}
+	meta, err := v.metadata(ctx, req)
+	if err != nil {
+		return err
+	}
+	var brokers []string
+	for _, b := range meta.Brokers {
+		brokers = append(brokers, strconv.Itoa(int(b.NodeID)))
+	}
+	described, failed := v.configs(ctx, kmsg.ConfigResourceTypeBroker, brokers)
+	for _, configs := range described {
+		for _, c := range configs {
+			dynamic := c.Source == kmsg.ConfigSourceDynamicBrokerConfig || c.Source == kmsg.ConfigSourceDynamicDefaultBrokerConfig
+			if dynamic {
+				v.found.BrokerConfigs = append(v.found.BrokerConfigs, mirror.BrokerConfig{Key: c.Name, Value: *cmp.Or(c.Value, new(string))})
+			}
+			if (c.Name == "delegation.token.secret.key" || c.Name == "delegation.token.master.key") && c.Source == kmsg.ConfigSourceStaticBrokerConfig {
+				v.found.IssuesTokens = true
+			}
+		}
+	}
+	return cmp.Or(slices.Collect(maps.Values(failed))...)
+}
+
+func (v *survey) readConfigResources(ctx context.Context) error {
+	req := kmsg.NewPtrListConfigResourcesRequest()
+	req.ResourceTypes = []int8{int8(kmsg.ConfigResourceTypeGroupConfig), int8(kmsg.ConfigResourceTypeClientMetrics)}
+	resp, err := req.RequestWith(ctx, v.client)
+	if err == nil {
+		err = kerr.ErrorForCode(resp.ErrorCode)
+	}
+	if err != nil {
+		return err
+	}
+	var groups []string
+	for _, r := range resp.ConfigResources {
+		if kmsg.ConfigResourceType(r.Type) == kmsg.ConfigResourceTypeGroupConfig {
+			groups = append(groups, r.Name)
+		} else {
+			v.found.Subscriptions = append(v.found.Subscriptions, r.Name)
+		}
+	}
+	if resp.Version == 0 { // Kafka 4.0 has group configs, but cannot list them
+		listed, err := kadm.NewClient(v.client).ListGroupsByType(ctx, []string{"consumer"})
+		if err != nil {
+			return err
+		}
+		groups = listed.Groups()
+	}
+	return v.readGroupConfigs(ctx, groups)
+}
+
+func (v *survey) readGroupConfigs(ctx context.Context, groups []string) (err error) {
+	described, failed := v.configs(ctx, kmsg.ConfigResourceTypeGroupConfig, groups)
+	for _, name := range groups {
+		switch {
+		case failed[name] == nil:
+			own := valuesOf(described[name], func(c sourceConfig) bool { return c.Source == kmsg.ConfigSourceGroupConfig })
+			v.found.GroupConfigs = append(v.found.GroupConfigs, mirror.GroupConfig{Group: name, Overrides: own})
+		case errors.Is(failed[name], kerr.GroupAuthorizationFailed):
+			v.found.GroupConfigs = append(v.found.GroupConfigs, mirror.GroupConfig{Group: name})
+		case !errors.Is(failed[name], kerr.InvalidRequest): // which a source without group configs answers
+			err = failed[name]
+		}
+	}
+	return err
+}
+
+func (v *survey) readTransactionalIDs(ctx context.Context) error {
+	resp, err := kmsg.NewPtrListTransactionsRequest().RequestWith(ctx, v.client)
+	if err != nil {
+		return err
+	}
+	for _, t := range resp.TransactionStates {
+		v.found.TransactionalIDs = append(v.found.TransactionalIDs, t.TransactionalID)
+	}
+	return kerr.ErrorForCode(resp.ErrorCode)
+}
+
+func (v *survey) readInternalTopics(ctx context.Context) error {
+	listed, err := v.lists(ctx, []string{cluster.TransactionsTopic, cluster.SchemasTopic, registryTopic})
+	v.found.RanTransactions = listed[cluster.TransactionsTopic]
+	v.found.HasSchemas = listed[cluster.SchemasTopic] || listed[registryTopic]
+	return err
+}
