@@ -78,7 +78,8 @@ type facts struct {
 	readOnlyBroker cluster.BrokerID // its partitions take no writes
 	catchUpErr     error
 
-	clusterOperations int32 // of the mirror's user at the source
+	hangsOnBrokerConfigs bool
+	clusterOperations    int32 // of the mirror's user at the source
 }
 
 // inWorld runs a test in a synctest bubble, between the mirror's first two rounds.
@@ -344,7 +345,12 @@ func (w *world) serveSource(conn net.Conn) {
 		}
 		resp := kmsg.ResponseForKey(int16(binary.BigEndian.Uint16(req)))
 		resp.SetVersion(int16(binary.BigEndian.Uint16(req[2:])))
-		w.answer(resp, bytes.Contains(req, []byte("orders")) || bytes.Contains(req, []byte("payments")))
+		namesTopic := bytes.Contains(req, []byte("orders")) || bytes.Contains(req, []byte("payments"))
+		if resp.Key() == kmsg.DescribeConfigs.Int16() && !namesTopic && w.now().hangsOnBrokerConfigs {
+			_, _ = io.Copy(io.Discard, conn) // later requests of the connection wait too
+			return
+		}
+		w.answer(resp, namesTopic)
 		correlationID := req[4:8:8]
 		if resp.IsFlexible() && resp.Key() != kmsg.ApiVersions.Int16() {
 			correlationID = append(correlationID, 0) // no tagged fields

@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"strandline/broker/mirror"
 	"strandline/internal/chans"
 	"strandline/internal/cluster"
@@ -26,11 +28,11 @@ func (w *worker) runSurveys(ctx context.Context) {
 
 // refreshInventory keeps the old inventory if the source is silent or ctx ends first, and then returns false.
 func (w *worker) refreshInventory(ctx context.Context) bool {
-	source, err := w.sourceReader(w.settings.Name)
-	if err != nil {
-		return false
-	}
-	found, err := source.inventory(ctx)
+	var found mirror.Inventory
+	err := w.cfg.Sources.WithOwnClient(w.settings.Name, func(client *kgo.Client) (err error) {
+		found, err = sourceReader{client}.inventory(ctx)
+		return err
+	})
 	if err != nil || ctx.Err() != nil {
 		return false
 	}

@@ -411,6 +411,18 @@ func TestFailedFailoverCanBeRepeated(t *testing.T) {
 	}
 }
 
+func TestAnUnansweredSurveyDoesNotHoldUpAPromotion(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.set(func(f *facts) { f.hangsOnBrokerConfigs = true })
+		began := time.Now()
+		p, err := w.brokers[1].Promote(t.Context(), wholeMirror)
+		require.NoError(t, err)
+		requireWholeMirrorPromoted(t, w, p)
+		require.Equal(t, mirror.StandstillPeriod, time.Since(began))
+		require.Contains(t, codesOf(p.Notes), finding.Code("inventory-is-old"))
+	})
+}
+
 func TestGroupsThatMayBeHiddenStopOnlyAPromotion(t *testing.T) {
 	for want, operations := range map[finding.Code]int32{mirror.CodeGroupsHidden: 0, "source-does-not-tell-rights": operationsNotTold} {
 		t.Run(string(want), func(t *testing.T) {

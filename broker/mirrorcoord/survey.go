@@ -26,8 +26,7 @@ const registryTopic = "_schemas"
 // writes its own fields of the inventory.
 type survey struct {
 	sourceReader
-	serves func(kmsg.Key) bool
-	found  mirror.Inventory
+	found mirror.Inventory
 }
 
 // inventory fails only if the source does not answer at all. It notes other failures in the result.
@@ -39,7 +38,7 @@ func (s sourceReader) inventory(ctx context.Context) (mirror.Inventory, error) {
 	if err != nil {
 		return mirror.Inventory{}, err
 	}
-	v.serves = func(key kmsg.Key) bool {
+	serves := func(key kmsg.Key) bool {
 		return slices.ContainsFunc(versions.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == key.Int16() })
 	}
 	const describe, describeConfigs = "Describe on the cluster", "DescribeConfigs on the cluster"
@@ -60,7 +59,7 @@ func (s sourceReader) inventory(ctx context.Context) (mirror.Inventory, error) {
 	errs := make([]error, len(parts))
 	var reading sync.WaitGroup
 	for i, part := range parts {
-		if v.serves(part.needs) {
+		if serves(part.needs) {
 			reading.Go(func() { errs[i] = part.read(ctx) })
 		} else if part.needs == kmsg.DescribeUserSCRAMCredentials || part.needs == kmsg.DescribeClientQuotas {
 			errs[i] = errors.New("the source has no request for that") // Kafka had both long before
@@ -131,7 +130,9 @@ func lagOf(partitions []kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartitio
 }
 
 func (v *survey) readUsers(ctx context.Context) error {
-	resp, err := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest().RequestWith(ctx, v.client)
+	req := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()
+	req.Users = []kmsg.DescribeUserSCRAMCredentialsRequestUser{} // null also means all, but Kafka 4.4 never answers it with a refusal
+	resp, err := req.RequestWith(ctx, v.client)
 	if err != nil {
 		return err
 	}
@@ -144,6 +145,9 @@ func (v *survey) readUsers(ctx context.Context) error {
 }
 
 func (v *survey) readACLs(ctx context.Context) (err error) {
+	if v.clusterRight(ctx) == mirror.RightMissing { // Kafka would log its refusal as an error, with a stack trace
+		return kerr.ClusterAuthorizationFailed
+	}
 	v.found.ACLs, err = v.acls(ctx)
 	if errors.Is(err, kerr.SecurityDisabled) {
 		return nil

@@ -2,6 +2,7 @@ package queuecoord
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -142,5 +143,14 @@ func TestWaitingLettersAreDroppedWithTheirSetting(t *testing.T) {
 		k.is(0, k.settled().Start)
 		k.locked(func() { k.settings.DeadLetterTopic = "" })
 		k.is(2, k.settled().Dropped)
+	})
+}
+
+func TestADeadLetterTopicIsNotCreatedUnderARefusedName(t *testing.T) {
+	bubble(t, func(k *kit) {
+		refusal := errors.New("a mirror needs it")
+		k.q.cfg.RefuseAutoCreation = func(context.Context, []string) map[string]error { return map[string]error{"dlq": refusal} }
+		_, err := k.q.deadLetterTopic(k.Context(), k.Image(), group.ShareSettings{DeadLetterTopic: "dlq", DeadLetterAutoCreate: true})
+		require.ErrorIs(k, err, refusal)
 	})
 }

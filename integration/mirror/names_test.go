@@ -23,6 +23,38 @@ func askForCreation(t *testing.T, broker *kgo.Broker, topics ...string) bool {
 	return err == nil && resp.Topics[len(topics)-1].ErrorCode == 0
 }
 
+// joinStreamsGroup returns the status details of a first heartbeat, whose topology has one changelog.
+func joinStreamsGroup(t *testing.T, broker *kgo.Broker, input, changelog string) (details string) {
+	none := []kmsg.TaskIDs{}
+	req := &kmsg.StreamsGroupHeartbeatRequest{
+		Group: "app", MemberID: "m", RebalanceTimeoutMillis: 60_000, ActiveTasks: none, StandbyTasks: none, WarmupTasks: none,
+		Topology: &kmsg.StreamsGroupHeartbeatRequestTopology{Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{
+			{SubtopologyID: "0", SourceTopics: []string{input}, StateChangelogTopics: []kmsg.TopicInfo{{Topic: changelog}}},
+		}},
+	}
+	resp, err := req.RequestWith(t.Context(), broker)
+	require.NoError(t, err)
+	for _, s := range resp.Status {
+		details += s.StatusDetail
+	}
+	return details
+}
+
+func TestAStreamsGroupLeavesItsChangelogToTheMirror(t *testing.T) {
+	t.Parallel()
+	source, here := start(t, 1), start(t, 1)
+	source.CreateTopic("input", 1, 1)
+	here.create(source, "")
+	here.awaitCopy(source, "input")
+	here.commit("other", "input", 0) // so that the group coordinator exists
+	source.Node(1).Stop()
+	broker := here.Client().Broker(1)
+	kit.Eventually(t, kit.ClusterTimeout, "the changelog is refused", func() bool {
+		return strings.Contains(joinStreamsGroup(t, broker, "input", "app-store"), "app-store (a mirror may need this name")
+	})
+	here.refuses("topic describe app-store", "app-store")
+}
+
 func TestAutomaticCreationLeavesNamesToTheMirror(t *testing.T) {
 	t.Parallel()
 	source, here := start(t, 1), start(t, 3)

@@ -85,6 +85,21 @@ func (p *Pool) Client(mirror string) (*Client, error) {
 	return c, err
 }
 
+// WithOwnClient calls use with a client that has connections of its own. A source answers a connection's requests in
+// order, so a request that it never answers then holds up nothing else of the mirror.
+func (p *Pool) WithOwnClient(mirror string, use func(*kgo.Client) error) error {
+	settings, exists := p.cfg.Lookup(mirror)
+	if !exists {
+		return ErrNoMirror
+	}
+	c, err := p.newClient(settings)
+	if err != nil {
+		return err
+	}
+	defer c.close()
+	return use(c.Client)
+}
+
 // Prune closes the clients of mirrors that were deleted or changed.
 func (p *Pool) Prune() {
 	p.mu.Lock()
@@ -107,9 +122,13 @@ func (p *Pool) Close() {
 }
 
 func (p *Pool) remove(mirror string) {
-	p.clients[mirror].abort() // so that Close does not wait for a silent source
-	p.clients[mirror].Close()
+	p.clients[mirror].close()
 	delete(p.clients, mirror)
+}
+
+func (c *Client) close() {
+	c.abort() // so that Close does not wait for a silent source
+	c.Close()
 }
 
 func (p *Pool) newClient(settings Settings) (*Client, error) {
