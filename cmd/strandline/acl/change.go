@@ -75,11 +75,17 @@ func newGrantCommand(c *client.Flags) *cobra.Command {
 }
 
 func grant(ctx context.Context, c *client.Flags, acls []access.ACL, dryRun bool) error {
-	warnOfClosing(ctx, c, acls)
-	if dryRun {
+	err := c.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {
+		warnOfClosing(ctx, conn, acls)
+		if dryRun {
+			return nil
+		}
+		return createACLs(ctx, conn, acls)
+	})
+	if dryRun { // it also works without a broker
 		return printACLs(c, "would grant", acls)
 	}
-	if err := c.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error { return createACLs(ctx, conn, acls) }); err != nil {
+	if err != nil {
 		return err
 	}
 	return printACLs(c, "granted", acls)

@@ -18,7 +18,7 @@ import (
 const (
 	allowEveryoneKey = "allow.everyone.if.no.acl.found"
 	// closingCheckTimeout bounds the questions behind a warning, which must not keep a grant from working.
-	closingCheckTimeout = 5 * time.Second
+	closingCheckTimeout = 10 * time.Second
 )
 
 // openness says whether a cluster opens the resources that have no ACL to everyone.
@@ -30,16 +30,13 @@ const (
 	open
 )
 
-// warnOfClosing ignores all failures, so a dry run still works without a broker.
-func warnOfClosing(ctx context.Context, c *client.Flags, acls []access.ACL) {
-	ctx, cancel := context.WithTimeout(ctx, closingCheckTimeout)
+// warnOfClosing ignores all failures, and leaves most of --timeout to the grant.
+func warnOfClosing(ctx context.Context, conn *client.Connection, acls []access.ACL) {
+	ctx, cancel := context.WithTimeout(ctx, min(closingCheckTimeout, conn.Flags.Timeout/3))
 	defer cancel()
-	_ = c.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {
-		if text := closingWarning(ctx, conn, acls); text != "" {
-			c.Notef("warning: %s", text)
-		}
-		return nil
-	})
+	if text := closingWarning(ctx, conn, acls); text != "" {
+		conn.Flags.Notef("warning: %s", text)
+	}
 }
 
 // closingWarning returns a warning if it can see that the ACLs would be the first ones on an open resource, and otherwise "".
