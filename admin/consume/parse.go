@@ -128,7 +128,7 @@ func explainFieldError(err error) error {
 func jsonTypeName(t reflect.Type) string {
 	switch t {
 	case reflect.TypeFor[int32]():
-		return "the number of a partition"
+		return "a whole number, such as 0"
 	case reflect.TypeFor[int64]():
 		return "a whole number of milliseconds"
 	case reflect.TypeFor[bool]():

@@ -88,9 +88,14 @@ func TestClaimObjects(t *testing.T) {
 
 func FuzzDecodeClaim(f *testing.F) {
 	f.Add([]byte(`{"format":1,"clusterId":"c","broker":2,"number":3,"incarnation":"x"}`))
+	f.Add([]byte(`{"format":1,"clusterId":"c","number":18446744073709551615,"incarnation":"x"}`))
+	f.Add([]byte(`{"format":1,"clusterId":"c","number":3,"incarnation":"x","intervalMs":-1}`))
+	f.Add([]byte(`{"format":1,"clusterId":"c","number":3,"incarnation":"x","intervalMs":9223372036854775807}`))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if c, err := DecodeClaim("k", b); err == nil {
 			require.NotZero(t, c.Number)
+			require.NotZero(t, c.Number+1)
+			require.True(t, c.Released || Claims{0: {Claim: c}}.TakeoverWait() > 0)
 			require.NotEmpty(t, c.Incarnation)
 		}
 	})

@@ -757,3 +757,15 @@ func (c cutStore) Get(ctx context.Context, key string, off, n int64) (io.ReadClo
 	}
 	return io.NopCloser(io.LimitReader(r, c.at)), nil
 }
+
+func TestAClaimedIndexSizeTakesNoMemory(t *testing.T) {
+	b := takeApart(t, makeSample(100, 60, 2000, 11)).together()
+	store := storeBytes(t, b)
+	x, err := segmentobject.OpenIndex(t.Context(), store, "k.seg", -1)
+	require.NoError(t, err)
+	claimed := x.Summary()
+	claimed.IndexBytes += 1 << 60
+	claimed.ObjectBytes += 1 << 60
+	_, err = segmentobject.ReadIndex(t.Context(), store, "k.seg", claimed)
+	require.ErrorContains(t, err, "k.seg")
+}

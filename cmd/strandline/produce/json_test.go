@@ -65,7 +65,7 @@ func TestBadJSONNamesItsLineAndCause(t *testing.T) {
 		`{"partition":0,"value":"a","value":"b"}`:                  "duplicate",
 		`{"value":"v"}`:                                            `"partition" is missing`,
 		`{"partition":-1,"value":"v"}`:                             "negative",
-		`{"partition":"0","value":"v"}`:                            `"partition" is not the number of a partition`,
+		`{"partition":"0","value":"v"}`:                            `"partition" is not a whole number`,
 		`{"partition":0}`:                                          `"value" is missing`,
 		`{"partition":0,"Key":"k","value":"v"}`:                    `"Key" is unknown`,
 		`{"partition":0,"value":{"a":1}}`:                          "--decode",
