@@ -64,11 +64,11 @@ func newTierMove(c *client.Flags) *cobra.Command {
 // resetsForOtherCloud returns settings that keep a target in another cloud from inheriting the source's endpoint and
 // credentials. It ignores invalid settings, which opening the stores reports.
 func resetsForOtherCloud(source configfile.Sources, targetURL string) (sets []string) {
-	b, _, _, err := configfile.Parse(source)
+	store, err := configfile.ParseStore(source)
 	if err != nil {
 		return nil
 	}
-	from, _ := objstore.ParseURL(b.Store.URL)
+	from, _ := objstore.ParseURL(store.URL)
 	to, _ := objstore.ParseURL(targetURL)
 	if !from.IsBucket() || from.Scheme == to.Scheme {
 		return nil
@@ -81,11 +81,11 @@ func resetsForOtherCloud(source configfile.Sources, targetURL string) (sets []st
 
 // openConfiguredStore opens the store that a server with this configuration would use.
 func openConfiguredStore(ctx context.Context, src configfile.Sources, mustExist bool) (*objstore.Guard, error) {
-	b, _, _, err := configfile.Parse(src)
+	store, err := configfile.ParseStore(src)
 	if err != nil {
 		return nil, &serve.ExitError{Code: serve.ExitConfig, Err: err}
 	}
-	where, err := objstore.ParseURL(b.Store.URL)
+	where, err := objstore.ParseURL(store.URL)
 	if err == nil && where.Scheme == objstore.SchemeMem {
 		err = errors.New("mem: ends with its process; name a directory or a bucket")
 	}
@@ -97,7 +97,7 @@ func openConfiguredStore(ctx context.Context, src configfile.Sources, mustExist 
 			return nil, fmt.Errorf("the source cannot be read: %w; name it with FROM-URL or --config", err)
 		}
 	}
-	return drivers.OpenGuarded(ctx, drivers.ConfigOf(b.Store, nil, nil), objstore.DefaultGuardConfig())
+	return drivers.OpenGuarded(ctx, drivers.ConfigOf(store, nil, nil), objstore.DefaultGuardConfig())
 }
 
 func tierMove(ctx context.Context, c *client.Flags, fromConfig, toConfig configfile.Sources, toURL string) error {
