@@ -1,6 +1,8 @@
 package kubernetes
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 
@@ -18,32 +20,87 @@ func Command(c *client.Flags) *cobra.Command {
 	check := usage.AsCommandGroup(&cobra.Command{Use: "check", Short: "Check the cluster for a hook of the chart"})
 	c.AddTo(check)
 	check.AddCommand(
-		newCheck(c, "upgrade", checkUpgrade, "To upgrade anyway, set the value upgrade.overrideReason to a new text."),
-		// A rollback repairs a failed upgrade, so it must not need a healthy cluster.
-		newCheck(c, "rollback", checkRemovedAreDrained, "To roll back anyway, add --no-hooks. Helm refuses upgrades until a rollback\n"+
-			"succeeds. To cancel this one, roll back to the revision that `helm history` shows as deployed."),
-		newCheck(c, "test", checkInstallation, "`strandline cluster status` and `strandline tier status` have the details."))
+		newCheck(c, "upgrade", upgradeHook, release.upgradeAdvice),
+		newCheck(c, "rollback", rollbackHook, release.rollbackAdvice),
+		newCheck(c, "test", testHook, release.testAdvice))
 	cmd := usage.AsCommandGroup(&cobra.Command{Use: "kubernetes", Short: "Run a step of the Helm chart", Hidden: true})
 	cmd.AddCommand(check, newConfigure())
 	return cmd
 }
 
-func newCheck(c *client.Flags, name string, check func(s report.Cluster, brokers int) error, advice string) *cobra.Command {
+// release is what the chart tells a hook about its release.
+type release struct {
+	brokers                 int
+	namespace, statefulSet  string
+	zonesRequired, readPods bool
+}
+
+func newCheck(c *client.Flags, name string, check func(context.Context, release, report.Cluster) error, advice func(release) string) *cobra.Command {
+	var r release
 	cmd := &cobra.Command{Use: name, Short: "Check the cluster for helm " + name, Args: usage.ExactArgs(0, "no argument")}
-	brokers := cmd.Flags().Int("brokers", 3, "number of brokers in the release; their ids start at 0")
+	cmd.Flags().IntVar(&r.brokers, "brokers", 3, "number of brokers in the release; their ids start at 0")
+	cmd.Flags().StringVar(&r.namespace, "namespace", "default", "namespace of the release")
+	cmd.Flags().StringVar(&r.statefulSet, "statefulset", "strandline", "name of the brokers' StatefulSet")
+	cmd.Flags().BoolVar(&r.zonesRequired, "zones-required", false, "fail if the zones do not suit the value zones.required")
+	cmd.Flags().BoolVar(&r.readPods, "read-pods", false, "ask Kubernetes whether voters share a node")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		var status report.Cluster
 		err := c.GetStatus(cmd.Context(), report.ClusterPath, &status)
 		if err == nil {
-			err = check(status, *brokers)
+			err = check(cmd.Context(), r, status)
 		}
 		if err != nil {
-			return fmt.Errorf("%s\n%s", client.ExplainError(err), advice)
+			return fmt.Errorf("%s\n%s", client.ExplainError(err), advice(r))
 		}
 		_, err = fmt.Fprintf(output.Stdout, "Cluster %s has passed the check.\n", status.ClusterID)
 		return err
 	}
 	return cmd
+}
+
+func upgradeHook(_ context.Context, r release, s report.Cluster) error {
+	return cmp.Or(checkUpgrade(s, r.brokers), r.checkSchedulable(s))
+}
+
+func (r release) upgradeAdvice() string {
+	return fmt.Sprintf("To upgrade anyway, set the value upgrade.overrideReason to a new text.\n"+
+		"Kubernetes stops replacing pods while one is not ready, as after a first installation with a wrong image or setting.\n"+
+		"So after that upgrade, delete the pods that are not ready. They keep their volumes.\n"+
+		"If none is ready: kubectl -n %s delete pod -l app.kubernetes.io/name=%s", r.namespace, r.statefulSet)
+}
+
+// rollbackHook must not need a healthy cluster, because a rollback repairs a failed upgrade.
+func rollbackHook(_ context.Context, r release, s report.Cluster) error {
+	return cmp.Or(checkRemovedAreDrained(s, r.brokers), r.checkSchedulable(s))
+}
+
+func (release) rollbackAdvice() string {
+	return "To roll back anyway, add --no-hooks. Helm refuses upgrades until a rollback\n" +
+		"succeeds. To cancel this one, roll back to the revision that `helm history` shows as deployed."
+}
+
+// testHook warns of an uneven spread, which a small Kubernetes cannot avoid. Only zones.required makes uneven zones a failure.
+func testHook(ctx context.Context, r release, s report.Cluster) error {
+	if err := checkInstallation(s, r.brokers); err != nil {
+		return err
+	}
+	zones := unevenZones(s, r.brokers)
+	if zones != "" && r.zonesRequired {
+		return fmt.Errorf("%s. %s To accept the spread, set zones.required=false", zones, moveAdvice)
+	}
+	warnOfSpread(zones)
+	if !r.readPods {
+		return nil
+	}
+	nodes, err := r.voterNodes(ctx)
+	warnOfSpread(sharedPlace("node", nodes))
+	return err
+}
+
+func (r release) testAdvice() string {
+	return fmt.Sprintf("`strandline cluster status` and `strandline tier status` have the details.\n"+
+		"If a pod is not ready, see \"If the first installation fails\" in docs/kubernetes.md.\n"+
+		"After a correction of the store's Secret, run: kubectl -n %s rollout restart statefulset/%s", r.namespace, r.statefulSet)
 }
 
 // checkRemovedAreDrained fails if scaling to that many brokers would stop one that is not drained.

@@ -26,12 +26,12 @@ const (
 	zoneLabel         = "topology.kubernetes.io/zone"
 )
 
-// object has the fields of a Node or a Service that the settings depend on.
+// object has the fields of a Node, a Service or a Pod that the commands read.
 type object struct {
 	Metadata struct{ Labels map[string]string }
 	Spec     struct {
-		Type  string
-		Ports [1]struct{ Port, NodePort int }
+		Type, NodeName string
+		Ports          [1]struct{ Port, NodePort int }
 	}
 	Status struct {
 		Addresses    []struct{ Type, Address string }
