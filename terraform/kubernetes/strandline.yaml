@@ -34,6 +34,7 @@ data:
     log.dirs=/var/lib/strandline/logs
     metadata.log.dir=/var/lib/strandline/metadata
     remote.cache.dir=/var/lib/strandline/cache
+    replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector
 ---
 # Gives each pod its name. The pods need each other's names to become ready.
 apiVersion: v1
@@ -74,7 +75,8 @@ spec:
   serviceName: strandline
   # No pod is ready without the others. Updates still replace one pod at a time.
   podManagementPolicy: Parallel
-  updateStrategy: {type: RollingUpdate}
+  # Without a partition, a deleted pod can come back with the old template.
+  updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 0}}
   persistentVolumeClaimRetentionPolicy: {whenDeleted: Retain, whenScaled: Retain}
   selector:
     matchLabels: {app.kubernetes.io/name: strandline}
@@ -98,18 +100,22 @@ spec:
         runAsUser: 65532
         seccompProfile:
           type: RuntimeDefault
-      topologySpreadConstraints:
-        - topologyKey: kubernetes.io/hostname
-          maxSkew: 1
-          whenUnsatisfiable: DoNotSchedule
-          nodeTaintsPolicy: Honor
-          labelSelector:
-            matchLabels: {app.kubernetes.io/name: strandline}
-        - topologyKey: topology.kubernetes.io/zone
-          maxSkew: 1
-          whenUnsatisfiable: ScheduleAnyway
-          labelSelector:
-            matchLabels: {app.kubernetes.io/name: strandline}
+      # A hard rule of evenness would refuse a restarted broker, whose volume ties it to its place.
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+          - podAffinityTerm:
+              labelSelector:
+                matchLabels:
+                  app.kubernetes.io/name: strandline
+              topologyKey: kubernetes.io/hostname
+            weight: 50
+          - podAffinityTerm:
+              labelSelector:
+                matchLabels:
+                  app.kubernetes.io/name: strandline
+              topologyKey: topology.kubernetes.io/zone
+            weight: 100
       containers:
         - name: strandline
           image: strandline:local

@@ -7,7 +7,7 @@ set -euo pipefail
 here=$(dirname "$0")
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-cp -RL "$here/../strandline" "$work/chart"
+cp -R "$here/../strandline" "$work/chart"
 cp "$here/secure.yaml" "$work/chart/templates"
 
 # The annotations named strandline/* serve only Helm's upgrades.

@@ -30,13 +30,17 @@ resources:
 
 # Keys of server.properties, such as `num.partitions: 6`. A change restarts the brokers in turn.
 # They go into a ConfigMap, so give passwords as STRANDLINE_ variables in the store's Secret.
+# The chart sets replica.selector.class, so that consumers with client.rack read in their own zone.
+# `replica.selector.class: ""` turns that off. `console.enable: true` turns the console on.
 settings: {}
 
 zones:
   # Read broker.rack from the pod's node. This creates a ClusterRole that may get nodes.
-  # Without it, brokers have a rack only on Kubernetes 1.35 and later.
+  # Without it, brokers have a rack only on Kubernetes 1.35 and later, and `helm test` cannot
+  # see whether voters share a node.
   lookup: true
-  # Leave a pod pending if it would make the zones uneven. The nodes must have zones.
+  # Give each voter a zone of its own, or leave it pending. This needs nodes in three zones, and
+  # must be set from the first installation on. It also makes `helm test` fail for uneven zones.
   required: false
 
 serviceAccount:
@@ -112,6 +116,8 @@ podAnnotations: {}
 nodeSelector: {}
 tolerations: []
 priorityClassName: ""
+# OpenShift assigns the user and the groups itself, and refuses these. There, set
+#   podSecurityContext: {runAsUser: null, runAsGroup: null, fsGroup: null}
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 65532
@@ -120,7 +126,7 @@ podSecurityContext:
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile: {type: RuntimeDefault}
 
-# For the brokers.
+# For the brokers. The chart adds its preference for separate zones and nodes to the affinity.
 affinity: {}
 extraEnv: []
 extraVolumes: []

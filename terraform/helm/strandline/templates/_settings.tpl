@@ -30,6 +30,7 @@
 {{- end -}}
 
 {{- $defaults := dict "remote.store.url" .Values.store.url "remote.store.region" .Values.store.region "remote.store.endpoint" .Values.store.endpoint -}}
+{{- $_ := set $defaults "replica.selector.class" "org.apache.kafka.common.replica.RackAwareReplicaSelector" -}}
 {{- if .Values.store.url -}}
 {{- $_ := set $defaults "log.remote.storage.compacted.enable" "true" -}}
 {{- end -}}

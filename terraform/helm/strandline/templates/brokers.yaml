@@ -1,3 +1,4 @@
+{{- include "strandline.restoreEmptyKeys" . -}}
 {{- $name := include "strandline.name" . -}}
 {{- $secure := .Values.security.enabled -}}
 {{- $lookup := or .Values.zones.lookup .Values.external.type -}}
@@ -85,7 +86,8 @@ spec:
   serviceName: {{ $name }}
   # No pod is ready without the others. Updates still replace one pod at a time.
   podManagementPolicy: Parallel
-  updateStrategy: {type: RollingUpdate}
+  # Without a partition, a deleted pod can come back with the old template.
+  updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 0}}
   persistentVolumeClaimRetentionPolicy: {whenDeleted: Retain, whenScaled: Retain}
   selector:
     matchLabels: {app.kubernetes.io/name: {{ $name }}}
@@ -104,26 +106,21 @@ spec:
       # A broker hands its partitions over and exits within 10 s of SIGTERM.
       terminationGracePeriodSeconds: 30
       {{- include "strandline.pod" . | nindent 6 }}
-      {{- with .Values.affinity }}
-      affinity: {{ toJson . }}
-      {{- end }}
+      # A hard rule of evenness would refuse a restarted broker, whose volume ties it to its place.
+      affinity:
+        {{- include "strandline.affinity" . | nindent 8 }}
+      {{- if include "strandline.votersApart" . }}
+      # No zone gets a second voter. Only voters count, so new zones and brokers change nothing.
       topologySpreadConstraints:
-        - topologyKey: kubernetes.io/hostname
-          maxSkew: 1
-          whenUnsatisfiable: DoNotSchedule
-          nodeTaintsPolicy: Honor
-          labelSelector:
-            matchLabels: {app.kubernetes.io/name: {{ $name }}}
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
-          {{- if .Values.zones.required }}
+          minDomains: 3
           whenUnsatisfiable: DoNotSchedule
-          nodeTaintsPolicy: Honor
-          {{- else }}
-          whenUnsatisfiable: ScheduleAnyway
-          {{- end }}
           labelSelector:
             matchLabels: {app.kubernetes.io/name: {{ $name }}}
+            matchExpressions:
+              - {key: apps.kubernetes.io/pod-index, operator: In, values: ["0", "1", "2"]}
+      {{- end }}
       {{- if $lookup }}
       initContainers:
         # Only this container has a token for the Kubernetes API.

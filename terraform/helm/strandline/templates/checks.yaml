@@ -1,9 +1,12 @@
+{{- include "strandline.restoreEmptyKeys" . -}}
 {{- $name := include "strandline.name" . -}}
 {{- /* lookup finds nothing in `helm template`. */ -}}
 {{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
 {{- $before := dig "metadata" "annotations" "strandline/values" "{}" $running | fromJson -}}
 {{- $after := include "strandline.recordedValues" . | fromJson -}}
 {{- $reason := .Values.upgrade.overrideReason -}}
+{{- $namespace := .Release.Namespace -}}
+{{- $startOver := printf "If this is a first installation that holds no data, you can start over: run `helm -n %s uninstall %s --wait` and `kubectl -n %[1]s delete pvc -l app.kubernetes.io/name=%[3]s`, and install with a store.url that no cluster has used" $namespace .Release.Name $name -}}
 {{- $hooks := dict "test" "test" "rollback" "pre-rollback" -}}
 
 {{- /* Helm would keep that StatefulSet's variables, which override the rack and the external address. */}}
@@ -18,7 +21,28 @@
 {{- $new := get $after $key }}
 {{- /* A cluster without a store may get one. */}}
 {{- if and (ne (toJson $old) (toJson $new)) (or $old (ne $key "store.url")) }}
-{{- fail (printf "this upgrade would change %s from %s to %s. If you left values out, pass them again. Otherwise see \"Changing the store, the volumes or security\" in docs/kubernetes.md; a new text in upgrade.overrideReason skips this check" $key (toJson $old) (toJson $new)) }}
+{{- fail (printf "this upgrade would change %s from %s to %s. If you left values out, pass them again. Otherwise see \"Changing the store, the volumes or security\" in docs/kubernetes.md; a new text in upgrade.overrideReason skips this check. %s" $key (toJson $old) (toJson $new) $startOver) }}
+{{- end }}
+{{- end }}
+
+{{- /* A claim keeps its class, so a corrected class would have no effect. */}}
+{{- if and (not $running) .Values.volume.storageClass }}
+{{- range until (int .Values.brokers) }}
+{{- $claimName := printf "data-%s-%d" $name . }}
+{{- $claim := lookup "v1" "PersistentVolumeClaim" $namespace $claimName }}
+{{- if and $claim (not $claim.spec.volumeName) (ne ($claim.spec.storageClassName | default "") $.Values.volume.storageClass) }}
+{{- fail (printf "an earlier installation left the claim %s, which waits for another storage class. It has no volume and no data: run `kubectl -n %s delete pvc %[1]s`" $claimName $namespace) }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- /* A voter that waits for a zone would take the zone of one that restarts. Without zones.lookup, the user may lack the right to read nodes. */}}
+{{- if and .Values.zones.required .Values.zones.lookup (not (include "strandline.votersArePlaced" .)) }}
+{{- $nodes := get (lookup "v1" "Node" "" "") "items" | default list }}
+{{- $zones := list }}
+{{- range $nodes }}{{ $zones = append $zones (dig "metadata" "labels" "topology.kubernetes.io/zone" "" .) | compact | uniq }}{{ end }}
+{{- if and $nodes (lt (len $zones) 3) }}
+{{- fail (printf "zones.required needs nodes in three zones, but their labels topology.kubernetes.io/zone name %d. Add nodes, or set zones.required=false. If an autoscaler will add them, a new text in upgrade.overrideReason skips this check" (len $zones)) }}
 {{- end }}
 {{- end }}
 {{- end }}
@@ -40,7 +64,11 @@ metadata:
     {{- end }}
 spec:
   restartPolicy: Never
-  automountServiceAccountToken: false
+  {{- $readsPods := and (eq $check "test") $.Values.zones.lookup }}
+  {{- if $readsPods }}
+  serviceAccountName: {{ include "strandline.serviceAccount" $ }}
+  {{- end }}
+  automountServiceAccountToken: {{ not (not $readsPods) }}
   {{- include "strandline.pod" $ | nindent 2 }}
   containers:
     - name: check
@@ -54,6 +82,14 @@ spec:
         - {{ $check }}
         - --brokers={{ $.Values.brokers }}
         - --bootstrap-server={{ include "strandline.bootstrap" $ }}
+        - --namespace={{ $namespace }}
+        - --statefulset={{ $name }}
+        {{- if $readsPods }}
+        - --read-pods
+        {{- end }}
+        {{- if ternary $.Values.zones.required (include "strandline.votersApart" $) (eq $check "test") }}
+        - --zones-required
+        {{- end }}
   {{- if $.Values.security.enabled }}
         - --command-config=/etc/strandline/client.properties
       volumeMounts:

@@ -1,3 +1,4 @@
+{{- include "strandline.restoreEmptyKeys" . -}}
 {{- $name := include "strandline.name" . -}}
 {{- $external := .Values.external -}}
 {{- if $external.type }}

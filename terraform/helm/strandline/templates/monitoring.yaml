@@ -1,3 +1,4 @@
+{{- include "strandline.restoreEmptyKeys" . -}}
 {{- $name := include "strandline.name" . -}}
 {{- $labels := merge (dict "app.kubernetes.io/name" $name) .Values.monitoring.labels | toJson -}}
 {{- if .Values.monitoring.serviceMonitor }}

@@ -1,4 +1,5 @@
-{{- /* The rights of the brokers' init container. */ -}}
+{{- /* The rights of the brokers' init container, and of `helm test`. */ -}}
+{{- include "strandline.restoreEmptyKeys" . -}}
 {{- $name := include "strandline.name" . -}}
 {{- if or .Values.zones.lookup (and (eq .Values.external.type "NodePort") (not .Values.external.domain)) }}
 {{- $role := printf "%s:%s" $name .Release.Namespace }}
@@ -20,7 +21,7 @@ roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ quote
 subjects:
   - {kind: ServiceAccount, name: {{ include "strandline.serviceAccount" . }}, namespace: {{ quote .Release.Namespace }}}
 {{- end }}
-{{- if .Values.external.type }}
+{{- if or .Values.external.type .Values.zones.lookup }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
@@ -28,6 +29,10 @@ metadata:
   name: {{ $name }}
   labels: {app.kubernetes.io/name: {{ $name }}}
 rules:
+  {{- if .Values.zones.lookup }}
+  - {apiGroups: [""], resources: [pods], verbs: [get], resourceNames: [{{ $name }}-0, {{ $name }}-1, {{ $name }}-2]}
+  {{- end }}
+  {{- if .Values.external.type }}
   - apiGroups: [""]
     resources: [services]
     verbs: [get]
@@ -35,6 +40,7 @@ rules:
       {{- range until (int .Values.brokers) }}
       - {{ $name }}-{{ . }}-external
       {{- end }}
+  {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

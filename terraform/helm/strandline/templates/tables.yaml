@@ -1,3 +1,4 @@
+{{- include "strandline.restoreEmptyKeys" . -}}
 {{- $name := print (include "strandline.name" .) "-table" -}}
 {{- $secure := .Values.security.enabled -}}
 {{- $store := regexFindAll "(?m)^(remote\\.store\\.|config\\.providers).*" (include "strandline.settings" .) -1 | join "\n" -}}

@@ -1,0 +1,40 @@
+{{/*
+Helm drops a key of values.yaml that the user leaves empty, as when all its entries are commented out.
+Each template begins with this one, which puts such keys back. A section gets the defaults of
+values.yaml, which a template cannot read. TestChartEmptyKeys compares the two.
+*/}}
+{{- define "strandline.restoreEmptyKeys" -}}
+{{- $defaults := include "strandline.emptyKeys" . | fromYaml -}}
+{{- range $key, $default := $defaults -}}
+{{- $value := index $.Values $key -}}
+{{- if kindIs "invalid" $value -}}
+{{- $_ := set $.Values $key $default -}}
+{{- else -}}
+{{- range $inner, $innerDefault := $default -}}
+{{- if and (kindIs "invalid" (index $value $inner)) (has (kindOf $innerDefault) (list "map" "slice")) -}}
+{{- $_ := set $value $inner $innerDefault -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- end }}
+
+{{- define "strandline.emptyKeys" -}}
+image:
+  repository: strandline
+store: {url: ""}
+volume: {size: 100Gi, storageClass: ""}
+resources: {}
+settings: {}
+zones: {lookup: true}
+serviceAccount: {create: true, annotations: {}}
+security: {enabled: false, superUsers: []}
+external: {type: "", annotations: {}}
+schemaRegistry: {enabled: false}
+monitoring: {labels: {}}
+upgrade: {overrideReason: ""}
+podLabels: {}
+podAnnotations: {}
+podSecurityContext: {}
+affinity: {}
+{{- end }}
