@@ -16,7 +16,7 @@ PREFIX ?= /usr/local
 # No binary here keeps debug information, so the compiler need not write it.
 STATIC = CGO_ENABLED=0 GOFLAGS="-gcflags=all=-dwarf=false $$($(GO) env GOFLAGS) -trimpath"
 
-.PHONY: help build build-table test-table test-long-table bench-table install check-release release dependencies image chart manifests run cluster test test-rest test-all test-deploy test-nightly nightly-tests nightly-seeds nightly-loops nightly-race tools tools-deploy lint deadcode bench bench-tier bench-idle bench-partitions bench-mirror bench-bucket docs clean \
+.PHONY: help build build-table test-table test-long-table bench-table install check-release release dependencies image chart push-chart manifests run cluster test test-rest test-all test-deploy test-nightly nightly-tests nightly-seeds nightly-loops nightly-race tools tools-deploy lint deadcode bench bench-tier bench-idle bench-partitions bench-mirror bench-bucket docs clean \
   test-long test-long-upgrades test-long-cluster test-long-steady test-long-bucket-seeds test-long-queue-seeds test-long-mirror-seeds test-long-migration test-long-transactions test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak test-long-groups test-long-clients test-long-compaction test-long-security test-long-recovery test-long-operating test-long-bucket test-long-seeds test-long-scale test-long-brokers test-long-release test-long-helm test-long-terraform fuzz
 
 help: ## this list
@@ -53,9 +53,11 @@ STAMP = $(shell TZ=UTC git log -1 --date=format-local:%Y%m%d%H%M%S --format=.%cd
 RELEASE = $(or $(EXACT),$(if $(shell git tag --merged HEAD v$(NUMBER) 2>/dev/null),v$(NUMBER)+git,$(NUMBER)-dev)$(STAMP))
 IMAGE := strandline
 DOCKER ?= docker
-# Where goreleaser is not installed, go run builds it.
-GORELEASER_VERSION := 2.17.0
-GORELEASER ?= $(or $(shell PATH="$${XDG_CACHE_HOME:-$$HOME/.cache}/strandline/deploy/release/env/bin:$$PATH"; command -v goreleaser),$(GO) run github.com/goreleaser/goreleaser/v2@v$(GORELEASER_VERSION))
+# tool-path puts a set of integration/deploy/tools.sh first on the PATH.
+tool-path = PATH="$${XDG_CACHE_HOME:-$$HOME/.cache}/strandline/deploy/$(1)/env/bin:$$PATH"
+# The tests and the release workflow install goreleaser with that script. Elsewhere, go run builds the same version.
+GORELEASER_VERSION = $(shell sed -n 's/^goreleaser_version=//p' integration/deploy/tools.sh)
+GORELEASER ?= $(or $(shell $(call tool-path,release); command -v goreleaser),$(GO) run github.com/goreleaser/goreleaser/v2@v$(GORELEASER_VERSION))
 
 check-release:
 	@for tag in $(filter-out v$(NUMBER),$(TAGS)); do echo "the tag $$tag differs from the release number $(NUMBER); delete the tag, or change Number in admin/release/release.go" >&2; exit 2; done
@@ -81,13 +83,19 @@ image: check-release ## the image for amd64 and arm64; IMAGE=REGISTRY/NAME names
 
 # A packaged chart is a tar file, so a release needs no helm.
 chart: check-release ## the Helm chart alone, packaged in bin/chart
-	@rm -rf bin/chart && mkdir -p bin/chart && cp -RL terraform/helm/strandline bin/chart/
+	@rm -rf bin/chart && mkdir -p bin/chart && cp -R terraform/helm/strandline bin/chart/
 	@sed -e '/^#/d; s/^version:.*/version: $(RELEASE:v%=%)/; s/^appVersion:.*/appVersion: $(RELEASE)/' terraform/helm/strandline/Chart.yaml >bin/chart/strandline/Chart.yaml
-	@sed -e 's|^  repository: strandline$$|  repository: $(IMAGE)|' terraform/helm/strandline/values.yaml >bin/chart/strandline/values.yaml
+	@for f in values.yaml templates/_values.tpl; do sed -e 's|^  repository: strandline$$|  repository: $(IMAGE)|' terraform/helm/strandline/$$f >bin/chart/strandline/$$f; done
 	COPYFILE_DISABLE=1 tar -czf 'bin/chart/strandline-$(RELEASE:v%=%).tgz' -C bin/chart strandline
 
-manifests: ## render terraform/kubernetes and terraform/kubernetes-secure from the Helm chart
-	PATH="$${XDG_CACHE_HOME:-$$HOME/.cache}/strandline/deploy/helm/env/bin:$$PATH" terraform/helm/plain/render.sh terraform
+push-chart: check-release ## push the chart in bin/chart as an OCI artifact; CHARTS=oci://REGISTRY/PATH names the place
+	@[[ '$(CHARTS)' == oci://?* ]] || { echo "CHARTS=$(CHARTS): want oci://REGISTRY/PATH" >&2; exit 2; }
+	$(call tool-path,helm) helm push 'bin/chart/strandline-$(RELEASE:v%=%).tgz' '$(CHARTS)'
+
+# The chart has a copy of the alerts, because Flux drops a link that leaves the chart.
+manifests: ## copy the alerts into the Helm chart, and render terraform/kubernetes and terraform/kubernetes-secure from it
+	cp terraform/monitoring/alerts.yml terraform/helm/strandline/
+	$(call tool-path,helm) terraform/helm/plain/render.sh terraform
 
 # Small segments, little local retention and short pauses, so that the tier and
 # compaction are seen at work after a few megabytes.

@@ -23,7 +23,8 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version-file: go.mod
+          go-version: "1.26" # go.mod would select the first patch
+          check-latest: true
           cache: false # the tests run as root, with root's caches
       - uses: mamba-org/setup-micromamba@v2
         with:

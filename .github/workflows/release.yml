@@ -9,6 +9,7 @@ permissions: {}
 
 env:
   IMAGE: ghcr.io/${{ github.repository }} # the steps put it in lower case, as registries require
+  CHARTS: oci://ghcr.io/${{ github.repository_owner }}/charts
 
 jobs:
   build:
@@ -23,8 +24,13 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version-file: go.mod
+          go-version: "1.26" # go.mod would select the first patch
+          check-latest: true
           cache: false # a release uses nothing that another run has written
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - run: integration/deploy/tools.sh release # the goreleaser of the tests
       - run: make release IMAGE="${IMAGE,,}"
       - uses: actions/upload-artifact@v4
         with:
@@ -50,9 +56,35 @@ jobs:
       - run: docker buildx create --use
       - run: make image IMAGE="${IMAGE,,}" IMAGEFLAGS=--push
 
-  # This job comes last, so that a published chart never names a missing image.
-  publish:
+  # This job follows the image, so that a published chart never names a missing one.
+  chart:
     needs: image
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    permissions:
+      contents: read
+      packages: write
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/download-artifact@v5
+        with:
+          name: release
+          path: bin/chart
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - run: integration/deploy/tools.sh helm
+      # Helm uses Docker's logins too.
+      - run: docker login "${IMAGE%%/*}" --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
+        env:
+          TOKEN: ${{ github.token }}
+      - run: make push-chart CHARTS="${CHARTS,,}"
+
+  publish:
+    needs: chart
     runs-on: ubuntu-24.04
     timeout-minutes: 20
     permissions:
@@ -63,7 +95,7 @@ jobs:
           name: release
       - run: >-
           gh release create "$GITHUB_REF_NAME" ./* --verify-tag --title "Strandline ${GITHUB_REF_NAME#v}"
-          --notes "The image is ${IMAGE,,}:$GITHUB_REF_NAME.
+          --notes "The image is ${IMAGE,,}:$GITHUB_REF_NAME, and the chart is ${CHARTS,,}/strandline.
           Before you upgrade, read $GITHUB_SERVER_URL/$GH_REPO/blob/$GITHUB_REF_NAME/docs/upgrading.md"
         env:
           GH_TOKEN: ${{ github.token }}

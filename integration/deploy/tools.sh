@@ -54,7 +54,9 @@ debian_root() {
     --aptopt=apt.conf "$(. /etc/os-release && echo "$VERSION_CODENAME")" root \
     $(ls /etc/apt/sources.list /etc/apt/sources.list.d/debian.sources 2>/dev/null)
 }
-once release "goreleaser=2.11.2 docker-compose=5.5.1" conda
+# The Makefile reads this line, and the release workflow installs this set.
+goreleaser_version=2.11.2
+once release "goreleaser=$goreleaser_version docker-compose=5.5.1" conda
 once workflows actionlint=1.7.12 conda
 once kubernetes "kubernetes-server=1.34.3 kubernetes-client=1.34.3 etcd=3.4.16" conda
 once helm kubernetes-helm=4.2.0 conda
