@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -48,6 +49,8 @@ func chartRender(t *testing.T, release, values string) map[string]any {
 func TestChartIsTheSourceOfTheManifests(t *testing.T) {
 	t.Parallel()
 	boxShell(t, repoPath(t, "terraform"), `PATH="$1:$PATH"; helm lint --strict helm/strandline; helm/plain/render.sh "$2"
+		diff monitoring/alerts.yml helm/strandline/alerts.yml || { echo "run make manifests"; false; }
+		test -z "$(find helm -type l)" || { echo "Flux drops links"; false; }
 		for f in kubernetes/strandline.yaml kubernetes-secure/secure.yaml; do diff "$f" "$2/$f" || { echo "run make manifests"; false; }; done`,
 		filepath.Dir(helmTool(t)), t.TempDir())
 
@@ -113,9 +116,62 @@ func TestChartSettingsReachTheBroker(t *testing.T) {
 	out := boxShell(t, t.TempDir(), `echo "$2" >server.properties
 		"$1" server --check-config --config server.properties --set controller.quorum.voters=1@localhost:9093`,
 		kit.Binary(t), chartField(objects, "ConfigMap/strandline", "data", "server.properties").(string))
-	for _, want := range []string{`log.retention.bytes\W+107374182400`, `cleanable.ratio\W+0.25`, `auto.create.topics.enable\W+false`, `User:CN=a\\,b`} {
+	for _, want := range []string{`log.retention.bytes\W+107374182400`, `cleanable.ratio\W+0.25`, `auto.create.topics.enable\W+false`, `User:CN=a\\,b`, `replica.selector.class\W+\S+RackAware`} {
 		require.Regexp(t, want, out)
 	}
+}
+
+func TestChartLetsSettingsTurnRackAwareReadsOff(t *testing.T) {
+	t.Parallel()
+	properties := chartField(chartRender(t, "strandline", `settings: {replica.selector.class: ""}`), "ConfigMap/strandline", "data", "server.properties")
+	require.NotContains(t, properties, "RackAware")
+	boxShell(t, t.TempDir(), `echo "$2" >server.properties
+		"$1" server --check-config --config server.properties --set controller.quorum.voters=1@localhost:9093`, kit.Binary(t), properties.(string))
+}
+
+// A key whose entries are all commented out is null. It must render as the key with its defaults does.
+func TestChartEmptyKeys(t *testing.T) {
+	t.Parallel()
+	var defaults map[string]any
+	require.NoError(t, yaml.Unmarshal([]byte(repoText(t, chartDir+"/values.yaml")), &defaults))
+	// These go to Kubernetes as they are, so they can be emptied.
+	const emptied = "resources:\npodSecurityContext:\n"
+	var sections strings.Builder
+	for key, value := range defaults {
+		switch value.(type) {
+		case map[string]any, []any:
+			if !strings.Contains(emptied, key+":") {
+				sections.WriteString(key + ":\n")
+			}
+		}
+	}
+	require.Equal(t, chartRender(t, "strandline", emptied), chartRender(t, "strandline", emptied+sections.String()))
+
+	// These values make the templates read the inner keys.
+	const used = `{security: {enabled: true%s}, serviceAccount: {create: true%s}, monitoring: {rules: true%s}, external: {type: LoadBalancer%s},
+  tableWriters: {lake: {topics: [a], warehouse: w, clientSecretName: lake%s}}}`
+	inner := fmt.Sprintf(used, ", superUsers: ", ", annotations: ", ", labels: ", ", annotations: , loadBalancerSourceRanges: ",
+		", args: , resources: , extraVolumes: , extraVolumeMounts: ")
+	require.Equal(t, chartRender(t, "strandline", fmt.Sprintf(used, ", superUsers: []", "", "", "", "")), chartRender(t, "strandline", inner))
+}
+
+func TestChartOnOpenShift(t *testing.T) {
+	t.Parallel()
+	advice := regexp.MustCompile(`(?m)^# +(podSecurityContext: .*)`).FindStringSubmatch(repoText(t, chartDir+"/values.yaml"))
+	require.NotNil(t, advice)
+	objects := chartRender(t, "strandline", advice[1])
+	require.Equal(t, true, chartField(objects, "StatefulSet/strandline", "spec", "template", "spec", "securityContext", "runAsNonRoot"))
+	require.NotRegexp(t, `runAsUser|runAsGroup|fsGroup:`, fmt.Sprint(objects))
+}
+
+func TestChartKeepsTheUsersAffinity(t *testing.T) {
+	t.Parallel()
+	affinity := chartField(chartRender(t, "strandline", `affinity: {nodeAffinity: {a: b}, podAntiAffinity: {preferredDuringSchedulingIgnoredDuringExecution: [{weight: 7}]}}`),
+		"StatefulSet/strandline", "spec", "template", "spec", "affinity")
+	require.Equal(t, "b", chartField(affinity, "nodeAffinity", "a"))
+	terms := chartField(affinity, "podAntiAffinity", "preferredDuringSchedulingIgnoredDuringExecution")
+	require.Len(t, terms, 3)
+	require.Equal(t, 7, chartField(terms, 0, "weight"))
 }
 
 func TestChartGivesBrokersAWritableTemporaryFolder(t *testing.T) {

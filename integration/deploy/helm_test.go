@@ -7,9 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -45,6 +43,7 @@ func newHelmRelease(t *testing.T) *helmRelease {
 	if k == nil {
 		return nil
 	}
+	k.createNamespace()
 	endpoint := client.site.Outside + ":9000"
 	composePublish(t, endpoint, kit.StartMinIO(t, "tier").Addr)
 	k.kubectl("create", "secret", "generic", "strandline-store",
@@ -55,13 +54,7 @@ func newHelmRelease(t *testing.T) *helmRelease {
 
 // run runs helm on the release, while the kubelet runs its hooks.
 func (h *helmRelease) run(line string) (string, bool) {
-	args := slices.Insert(strings.Fields(line), 1, "strandline")
-	if args[0] == "install" || args[0] == "upgrade" {
-		args = append(args, repoPath(h.t, chartDir))
-	}
-	cmd := exec.Command(helmTool(h.t), args...)
-	cmd.Env = []string{"HOME=" + h.dir, "KUBECONFIG=" + h.dir + "/config"}
-	p := startBoxProcess(h.t, "", cmd)
+	p := startBoxProcess(h.t, "", h.helmCommand(line, repoPath(h.t, chartDir)))
 	h.until("the end of helm "+line, func() bool { return !p.running() })
 	return p.output(), p.wait() == 0
 }
@@ -123,7 +116,9 @@ func TestHelm(t *testing.T) {
 	}
 	h.helm("install" + h.store)
 	h.await(3, 0)
-	require.Contains(t, h.helm("test --logs"), "has passed the check")
+	tested := h.helm("test --logs")
+	require.Contains(t, tested, "has passed the check")
+	require.NotContains(t, tested, "warning:")
 	for id, broker := range h.brokers() {
 		require.Equal(t, fmt.Sprintf("zone-%d strandline-%[1]d.strandline.logs.svc:9092", id), broker)
 	}
@@ -145,7 +140,7 @@ func TestHelm(t *testing.T) {
 	h.until("the drained broker has stopped", func() bool { return h.stopped == 1 })
 	h.exec("cluster forget 3")
 
-	const change = "upgrade --reuse-values --set settings.num.partitions=5,external.type=NodePort,external.allowInsecure=true,external.firstNodePort=30100"
+	const change = "upgrade --reuse-values --set settings.num.partitions=5,settings.console.enable=true,external.type=NodePort,external.allowInsecure=true,external.firstNodePort=30100"
 	if kit.Long() {
 		h.pending = "strandline-2"
 		h.must("DELETE", "pods/strandline-2", "")
@@ -163,6 +158,8 @@ func TestHelm(t *testing.T) {
 	h.await(3, stopped+3)
 	h.beforeStop = func() {}
 	verify()
+	// A browser behind `kubectl port-forward` calls the broker localhost.
+	require.Contains(t, boxShell(t, "", `curl -fsSL --noproxy '*' --connect-to "::$1:" http://localhost:9644/`, h.pods["strandline-0"].box.address), "<html")
 	outside := " -b " + h.client.site.Outside + ":30100"
 	admin, err := kadm.NewOptClient(kgo.SeedBrokers(h.client.site.Outside + ":30100"))
 	require.NoError(t, err)
@@ -191,6 +188,28 @@ func TestHelm(t *testing.T) {
 		h.await(3, 8)
 		require.Contains(t, h.exec("consume external --exit-at-end"), "kept")
 	}
+}
+
+// The first installation has a wrong image, and then too few nodes. The chart names the way out of each.
+func TestHelmFirstMistakes(t *testing.T) {
+	h := newHelmRelease(t)
+	if h == nil {
+		return
+	}
+	h.nodes, h.unpullable = 2, "strandline:wrong"
+	h.helm("install --set image.tag=wrong" + h.store)
+	h.refused("upgrade --set store.url=s3://tier/other", "kubectl -n logs delete pvc -l app.kubernetes.io/name=strandline")
+	const remedy = "-n logs delete pod -l app.kubernetes.io/name=strandline"
+	h.refused("upgrade"+h.store, "kubectl "+remedy)
+	h.helm("upgrade --set upgrade.overrideReason=typo" + h.store)
+	h.kubectl(strings.Fields(remedy)...)
+	h.await(3, 0)
+
+	tested := h.helm("test --logs")
+	require.Contains(t, tested, "the voters 0 and 2 share the zone zone-0")
+	require.Contains(t, tested, "the voters 0 and 2 share the node node-0")
+	// No claim is bound here, so the chart knows as little as under `helm template`.
+	h.refused("upgrade --set zones.required=true"+h.store, "would leave one of their pods pending")
 }
 
 // stopTogether runs a command of helm that deletes all pods.

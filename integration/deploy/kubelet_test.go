@@ -50,6 +50,7 @@ type kubeVolume struct {
 }
 
 type kubeContainer struct {
+	Image   string
 	Args    []string
 	EnvFrom []struct{ SecretRef struct{ Name string } }
 	Env     []struct {
@@ -82,15 +83,17 @@ type kubeRun struct {
 // boxes, each at a new address.
 type kubelet struct {
 	*kubeAPI
-	network   *boxNetwork
-	image     imageConfig
-	pods      map[string]*kubeRun
-	claims    map[string]string // the folder of each volume
-	unnamed   string            // the pod that gets no DNS record
-	pending   string            // the pod that is not started
-	stopped   int
-	logs      sync.Map     // the output of each pod that has run to its end
-	nodePorts map[int]bool // the node ports that are open
+	network    *boxNetwork
+	image      imageConfig
+	pods       map[string]*kubeRun
+	claims     map[string]string // the folder of each volume
+	unnamed    string            // the pod that gets no DNS record
+	pending    string            // the pod that is not started
+	unpullable string            // the image whose pods are not started
+	nodes      int               // how many of the three nodes get pods
+	stopped    int
+	logs       sync.Map     // the output of each pod that has run to its end
+	nodePorts  map[int]bool // the node ports that are open
 	// beforeStop is called when Kubernetes has asked to stop a pod.
 	beforeStop func()
 }
@@ -110,7 +113,7 @@ func startKubernetes(t *testing.T) (*kubelet, *box) {
 	client := network.add(image)
 	client.Env = append(client.Env, "STRANDLINE_BOOTSTRAP=strandline-0.strandline:9092,strandline-1.strandline:9092,strandline-2.strandline:9092")
 	k := &kubelet{
-		kubeAPI: startKubeAPI(t, client.site.Outside), network: network, image: image,
+		kubeAPI: startKubeAPI(t, client.site.Outside), network: network, image: image, nodes: 3,
 		pods: map[string]*kubeRun{}, claims: map[string]string{}, nodePorts: map[int]bool{}, beforeStop: func() {},
 	}
 	// The API server asks for /containerLogs/NAMESPACE/POD/CONTAINER.
@@ -140,7 +143,7 @@ func (k *kubelet) until(what string, done func() bool) {
 		k.routeServices()
 		for _, pod := range list.Items {
 			switch run := k.pods[pod.Metadata.Name]; {
-			case run == nil && (pod.Spec.NodeName != "" || pod.Metadata.Name == k.pending):
+			case run == nil && (pod.Spec.NodeName != "" || pod.Metadata.Name == k.pending || pod.Spec.Containers[0].Image == k.unpullable):
 			case run == nil:
 				k.start(pod)
 			case pod.Metadata.DeletionTimestamp != "":
@@ -165,7 +168,7 @@ func (k *kubelet) ready() (count int) {
 func (k *kubelet) start(pod kubePod) {
 	name, user := pod.Metadata.Name, pod.Spec.SecurityContext
 	ordinal, _ := strconv.Atoi(pod.Metadata.Labels["apps.kubernetes.io/pod-index"])
-	pod.Spec.NodeName = fmt.Sprint("node-", ordinal%3)
+	pod.Spec.NodeName = fmt.Sprint("node-", ordinal%k.nodes)
 	k.must("POST", "pods/"+name+"/binding", fmt.Sprintf(`{"metadata":{"name":%q},"target":{"name":%q}}`, name, pod.Spec.NodeName))
 	b := k.network.add(k.image)
 	b.User = syscall.Credential{Uid: user.RunAsUser, Gid: user.RunAsGroup, Groups: []uint32{user.FSGroup}}

@@ -37,13 +37,8 @@ const kubeConfig = `{"apiVersion":"v1","kind":"Config","current-context":"test",
 func startKubeAPI(t *testing.T, address string) *kubeAPI {
 	k := &kubeAPI{t, t.TempDir()}
 	boxShell(t, k.dir, `echo "$1" >config; echo test,test,test,system:masters >tokens; openssl ecparam -name prime256v1 -genkey -noout -out key`, kubeConfig)
-	start := func(name, flags string) *boxProcess {
-		cmd := exec.Command(deployTool(t, name), strings.Fields(flags)...)
-		cmd.Dir = k.dir
-		return startBoxProcess(t, "", cmd)
-	}
-	start("etcd", "--unsafe-no-fsync --log-level=error")
-	server := start("kube-apiserver", `--etcd-servers=http://127.0.0.1:2379 --bind-address=127.0.0.1 --cert-dir=. --token-auth-file=tokens
+	k.startProgram("etcd", "--unsafe-no-fsync --log-level=error")
+	server := k.startProgram("kube-apiserver", `--etcd-servers=http://127.0.0.1:2379 --bind-address=127.0.0.1 --cert-dir=. --token-auth-file=tokens
 		--authorization-mode=RBAC --service-account-issuer=test --service-account-key-file=key --service-account-signing-key-file=key
 		--service-cluster-ip-range=10.96.0.0/24 --endpoint-reconciler-type=none --advertise-address=`+address)
 	kit.Eventually(t, boxTimeout, "the API server is ready", func() bool {
@@ -52,11 +47,21 @@ func startKubeAPI(t *testing.T, address string) *kubeAPI {
 		return code == http.StatusOK
 	})
 	composePublish(t, address+":443", "127.0.0.1:6443")
-	start("kube-controller-manager", `--kubeconfig=config --leader-elect=false --secure-port=0 --root-ca-file=apiserver.crt
-		--controllers=statefulset,disruption,deployment,replicaset,garbagecollector,serviceaccount,root-ca-cert-publisher`)
-	k.must("POST", "/api/v1/namespaces", `{"metadata":{"name":"logs","labels":{"pod-security.kubernetes.io/enforce":"restricted"}}}`)
-	kit.Eventually(t, boxTimeout, "the controllers run", func() bool { return k.data("configmaps/kube-root-ca.crt") != nil })
+	k.startProgram("kube-controller-manager", `--kubeconfig=config --leader-elect=false --secure-port=0 --root-ca-file=apiserver.crt
+		--controllers=statefulset,disruption,deployment,replicaset,garbagecollector,serviceaccount,root-ca-cert-publisher,persistentvolume-binder,pvc-protection,pv-protection`)
 	return k
+}
+
+// startProgram runs a program of the control plane.
+func (k *kubeAPI) startProgram(name, flags string) *boxProcess {
+	cmd := exec.Command(deployTool(k.t, name), strings.Fields(flags)...)
+	cmd.Dir = k.dir
+	return startBoxProcess(k.t, "", cmd)
+}
+
+func (k *kubeAPI) createNamespace() {
+	k.must("POST", "/api/v1/namespaces", `{"metadata":{"name":"logs","labels":{"pod-security.kubernetes.io/enforce":"restricted"}}}`)
+	kit.Eventually(k.t, boxTimeout, "the controllers run", func() bool { return k.data("configmaps/kube-root-ca.crt") != nil })
 }
 
 // call sends a request. A relative path names a core resource in the namespace.
@@ -101,6 +106,17 @@ func (k *kubeAPI) kubectl(args ...string) string {
 	return boxShell(k.t, k.dir, `"$1" --kubeconfig=config --cache-dir=cache --warnings-as-errors "${@:2}"`, append([]string{deployTool(k.t, "kubectl")}, args...)...)
 }
 
+// helmCommand returns a command of helm for the release "strandline". An installation or upgrade gets that chart.
+func (k *kubeAPI) helmCommand(line, chart string) *exec.Cmd {
+	args := slices.Insert(strings.Fields(line), 1, "strandline")
+	if args[0] == "install" || args[0] == "upgrade" {
+		args = append(args, chart)
+	}
+	cmd := exec.Command(helmTool(k.t), args...)
+	cmd.Env = []string{"HOME=" + k.dir, "KUBECONFIG=" + k.dir + "/config"}
+	return cmd
+}
+
 func (k *kubeAPI) evict(pod string) int {
 	code, _ := k.call("POST", "pods/"+pod+"/eviction", fmt.Sprintf(`{"apiVersion":"policy/v1","kind":"Eviction","metadata":{"name":%q}}`, pod))
 	return code
@@ -112,6 +128,7 @@ func TestKubernetes(t *testing.T) {
 	if k == nil {
 		return
 	}
+	k.createNamespace()
 	k.unnamed = "strandline-1"
 	k.kubectl("apply", "--validate=strict", "-f", repoPath(t, "terraform/kubernetes"))
 

@@ -20,7 +20,7 @@ const pkgTag = "v" + release.Number
 // pkgSkeleton is pkgClone with empty programs, so that a release takes seconds.
 func pkgSkeleton(t *testing.T) string {
 	dir := t.TempDir()
-	boxShell(t, repoPath(t), `cp -a --parents Makefile LICENSE .goreleaser.yaml .gitignore admin/release/release.go terraform/{packages,helm,monitoring} "$1"
+	boxShell(t, repoPath(t), `cp -a --parents Makefile LICENSE .goreleaser.yaml .gitignore admin/release/release.go integration/deploy/tools.sh terraform/{packages,helm,monitoring} "$1"
 		cd "$1"; mkdir -p cmd/strandline table
 		echo 'package main; func main() {}' | tee cmd/strandline/main.go >table/main.go
 		go mod init strandline
@@ -32,6 +32,24 @@ func TestWorkflows(t *testing.T) {
 	t.Parallel()
 	shellcheck := deployTool(t, "shellcheck")
 	boxShell(t, repoPath(t), `"$1" -shellcheck "$2" .github/workflows/*; "$2" terraform/packages/dependencies.sh`, deployTool(t, "actionlint"), shellcheck)
+
+	// With a version file, setup-go would install the first patch of go.mod's Go, and forbid a newer one.
+	series := boxShell(t, repoPath(t), `sed -nE 's/^go ([0-9]+\.[0-9]+).*/\1/p' go.mod`)
+	for _, name := range []string{"ci", "nightly", "release"} {
+		workflow := repoText(t, ".github/workflows/"+name+".yml")
+		require.Regexp(t, `go-version: "`+series+`".*\n *check-latest: true`, workflow, name)
+		require.NotContains(t, workflow, "go-version-file", name)
+	}
+}
+
+func TestReleasePushesTheChart(t *testing.T) {
+	t.Parallel()
+	registry := startChartRegistry(t)
+	registry.publish(t)
+	objects := boxShell(t, t.TempDir(), `env HOME="$PWD" "$1" "$2" template "oci://$3/charts/strandline" --version "$4" --set monitoring.rules=true,image=null`,
+		registry.env, helmTool(t), registry.host, release.Number)
+	require.Contains(t, objects, "image: "+registry.host+"/strandline:"+pkgTag+"\n")
+	require.Contains(t, objects, "StrandlineNodeDown")
 }
 
 func TestReleaseRefusesAnotherTag(t *testing.T) {

@@ -72,7 +72,7 @@ var nightlyTests = table{
 		"TestRelease", "TestReleasesUpgradeInOrder", "TestReleaseChartNamesItsImage", "TestResizeScript", "TestPolicy",
 		"TestUserDataFormsACluster", "TestUserDataGrowsOneBrokerToThree", "TestUserDataGuards", "TestUserDataSecured", "TestUserDataUnderSystemd",
 		// The gate runs the chart's manifests in TestKubernetes, and Compose without logins.
-		"TestHelm", "TestComposeSecured",
+		"TestHelm", "TestHelmManual", "TestHelmFirstMistakes", "TestHelmScheduling", "TestComposeSecured",
 		// Alerts and dashboards in Prometheus. The gate checks that their metrics exist.
 		"TestEachAlertFiresAndStaysQuiet", "TestDashboardsShowAWorkingCluster", "TestDashboardsCountATransactionOnce",
 		"TestDashboardsShowAMirror", "TestIdleNodesWithoutABucketHaveNoAlertAndNoCost",
