@@ -1,5 +1,5 @@
-# In the root of a clone:
-#   docker build -f terraform/container/Dockerfile -t strandline:local .
+# In the root of a clone, with buildx:
+#   docker buildx build --platform linux/amd64 -f terraform/container/Dockerfile -t strandline:local --load .
 FROM --platform=$BUILDPLATFORM golang:1.26 AS build
 WORKDIR /src
 COPY go.mod go.sum ./
