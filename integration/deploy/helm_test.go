@@ -202,8 +202,9 @@ func TestHelmFirstMistakes(t *testing.T) {
 	const remedy = "-n logs delete pod -l app.kubernetes.io/name=strandline"
 	h.refused("upgrade"+h.store, "kubectl "+remedy)
 	h.helm("upgrade --set upgrade.overrideReason=typo" + h.store)
-	h.kubectl(strings.Fields(remedy)...)
-	h.await(3, 0)
+	h.until("Kubernetes has replaced the last pod", func() bool { return len(h.pods) == 1 })
+	h.kubectl(strings.Fields(remedy + " --wait=false")...)
+	h.await(3, 1)
 
 	tested := h.helm("test --logs")
 	require.Contains(t, tested, "the voters 0 and 2 share the zone zone-0")

@@ -17,7 +17,7 @@ import (
 
 // manualBlocks returns the code blocks of a section of docs/kubernetes.md, without their indentation.
 func manualBlocks(t *testing.T, heading string) (blocks []string) {
-	_, section, found := strings.Cut(repoText(t, "docs/kubernetes.md"), "# "+heading+"\n")
+	_, section, found := strings.Cut(repoText(t, "docs/kubernetes.md"), "# "+heading+"\n\n")
 	require.True(t, found, heading)
 	section, _, _ = strings.Cut(section, "\n#")
 	for block := range strings.SplitSeq(section, "\n\n") {
