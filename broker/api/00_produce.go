@@ -215,7 +215,7 @@ func (h *Handler) appendToPartition(p *produceState, topic *image.Topic, records
 		result.ErrorCode, result.ErrorMessage = out.code, out.text
 		return nil, nil
 	}
-	if out := outcomeOf(topic.CheckNotMirror()); out.code != codeNone {
+	if out := outcomeOf(topic.CheckWritable()); out.code != codeNone {
 		result.ErrorCode, result.ErrorMessage = out.code, out.text
 		return nil, nil
 	}

@@ -89,7 +89,7 @@ func (p *produceState) collectTxnBatches(img *image.Image) (batches []*txnBatch)
 	for i := range p.req.Topics {
 		from := &p.req.Topics[i]
 		topic, code := p.writableTopic(img, i)
-		if code != codeNone || topic.Internal || topic.IsMirror() {
+		if code != codeNone || topic.Internal || topic.ReadOnly() {
 			continue
 		}
 		for j := range from.Partitions {

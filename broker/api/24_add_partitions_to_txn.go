@@ -105,7 +105,7 @@ func (h *Handler) checkTxnPartitions(c call, partitions []txn.Partition) (codes 
 		case cluster.IsInternalTopic(p.Topic) && (c.Version < 4 || p.Topic != groupsTopic),
 			c.Version < 4 && !h.rights(c).May(access.Write, access.Topic, p.Topic):
 			code = codeTopicAuthorizationFailed
-		case ok && t.IsMirror():
+		case ok && t.ReadOnly():
 			code = codePolicyViolation
 		case ok && p.Partition >= 0 && int(p.Partition) < len(t.Partitions):
 			continue

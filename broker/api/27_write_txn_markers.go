@@ -84,7 +84,7 @@ func (h *Handler) writeMarker(topicName string, partitionIndex int32, m partitio
 		return nil, codeInvalidProducerEpoch
 	case topic.Internal && topicName != groupsTopic:
 		return nil, codeInvalidTopic
-	case topic.IsMirror():
+	case topic.ReadOnly():
 		return nil, codePolicyViolation
 	}
 	out := h.requireTransactions()

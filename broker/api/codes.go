@@ -154,6 +154,7 @@ var errorCodes = []struct {
 	{partition.ErrNotEnoughReplicasAfterAppend, codeNotEnoughReplicasAppended},
 	{partition.ErrPolicyViolation, codePolicyViolation},
 	{partition.ErrMirrorTopic, codePolicyViolation},
+	{partition.ErrAttachedTopic, codePolicyViolation},
 	// A full or failed disk, a failed store and a closed replica get retriable codes that make
 	// the client look for another replica.
 	{partition.ErrDiskFull, codeKafkaStorageError},

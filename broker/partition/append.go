@@ -21,8 +21,8 @@ func (p *Partition) Append(req AppendRequest) (AppendResult, *PendingAck, error)
 	if err != nil {
 		return AppendResult{}, nil, err
 	}
-	if r.Mirror {
-		return AppendResult{}, nil, p.wrap(ErrMirrorTopic, nil)
+	if err := p.checkNotReadOnly(r); err != nil {
+		return AppendResult{}, nil, err
 	}
 	settings := p.settings.Load()
 	if err := p.checkAppendAllowed(req, r, settings); err != nil {
@@ -114,6 +114,17 @@ func (p *Partition) checkAppendAllowed(req AppendRequest, r *role, settings *con
 	}
 	if req.Origin == FromClient && p.cfg.DiskFull != nil && p.cfg.DiskFull() {
 		return p.diskFullError()
+	}
+	return nil
+}
+
+// checkNotReadOnly refuses an append or a deletion in a topic that shows another cluster's records (P19, P21).
+func (p *Partition) checkNotReadOnly(r *role) error {
+	switch {
+	case r.Mirror:
+		return p.wrap(ErrMirrorTopic, nil)
+	case p.attached():
+		return p.wrap(ErrAttachedTopic, nil)
 	}
 	return nil
 }

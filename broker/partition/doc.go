@@ -76,6 +76,8 @@
 //   - P18 In a bucket topic, the first batch of a producer is not overtaken by a later one.
 //   - P19 Only a MirrorWriter appends to the leader of a mirror topic.
 //   - P20 The leader of any other topic ends all open mirrored transactions before it serves.
+//   - P21 (A3, A4) A replica of a followed or frozen topic writes nothing to its log. It takes its start and
+//     end from the catalog, and a follower serves only up to its leader's high watermark.
 //
 // # Errors
 //

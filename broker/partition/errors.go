@@ -67,6 +67,8 @@ var (
 	ErrPolicyViolation = errors.New("the topic's cleanup.policy does not delete")
 	// ErrMirrorTopic: only a MirrorWriter may change the log of a mirror topic.
 	ErrMirrorTopic = errors.New("a mirror topic is read-only until `strandline mirror promote`")
+	// ErrAttachedTopic: the topic shows another cluster's objects, and nothing may change it.
+	ErrAttachedTopic = errors.New("an attached topic is read-only; `strandline tier attach --writable` on a new cluster takes writes")
 	// ErrMirrorOverlap: a source's batch begins inside the log and ends after it, so the two logs differ.
 	ErrMirrorOverlap = errors.New("the source's batch overlaps the end of the log")
 	// ErrMirrorBacklog: a MirrorWriter's last two appends are not committed yet.

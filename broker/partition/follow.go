@@ -95,6 +95,9 @@ func (p *Partition) requireFollower(epoch cluster.LeaderEpoch) error {
 // the log instead, and it ignores a response whose fetch offset is not the log end offset. In every case, call FetchPosition
 // for the next fetch.
 func (p *Partition) AppendFetched(f Fetched) error {
+	if p.attached() {
+		return p.adoptAttachedLeaderMark(f)
+	}
 	var err error
 	if f.Records, err = verifyFetched(f); err != nil {
 		return p.wrap(ErrCorruptBatch, err)

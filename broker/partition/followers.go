@@ -66,6 +66,9 @@ func (p *Partition) recordFollowerFetch(r *role, req ReadRequest, tombstonesRemo
 		p.mu.Unlock()
 		return false, p.wrap(ErrNotLeader, nil)
 	}
+	if p.attached() { // the follower has the same catalog, a moment earlier or later
+		req.ReplicaLogStart, req.Offset = p.log.StartOffset(), p.mu.end
+	}
 	electable = f.countsForHighWatermark() || slices.Contains(current.ELR, f.id)
 	if err := p.validateFollowerFetch(f, req, electable); err != nil {
 		p.mu.Unlock()
@@ -108,7 +111,7 @@ func (p *Partition) validateFollowerFetch(f *follower, req ReadRequest, electabl
 	b := p.bounds()
 	// Reject a follower whose log is empty and starts after the leader's log start. It has no epoch to check for divergence,
 	// and an unclean election may have put new records at the offsets that it would skip.
-	unproven := !electable && req.LastFetchedEpoch < 0 && req.ReplicaLogStart == req.Offset && req.Offset > p.catalogLogStartOffset()
+	unproven := !electable && !p.attached() && req.LastFetchedEpoch < 0 && req.ReplicaLogStart == req.Offset && req.Offset > p.catalogLogStartOffset()
 	if req.Offset < b.start || req.Offset > b.end || unproven {
 		return p.offsetOutOfRangeError(req.Offset, b)
 	}

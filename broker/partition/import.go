@@ -47,7 +47,7 @@ func (p *Partition) mayNeedFullUpload() bool {
 // because they may hold values that were erased there. It takes no lock if there is nothing to do.
 func (p *Partition) TrimBelowFloor() (removed int, bytes int64, err error) {
 	floor, log := p.remoteOnlyEndOffset(), p.log.log.Load()
-	if floor <= log.SegmentBase(0) || p.checkOnline() != nil {
+	if floor <= log.SegmentBase(0) || p.attached() || p.checkOnline() != nil {
 		return 0, 0, nil
 	}
 	if p.log.ActiveBase() < min(floor, p.log.EndOffset()) {

@@ -22,6 +22,9 @@ func (p *Partition) BeginRole(l Leadership) (finish func(context.Context) error,
 	if elected == nil {
 		return nil, nil
 	}
+	if p.attached() {
+		return nil, p.becomeAttachedLeader(elected)
+	}
 	if !p.needsRemoteState() {
 		return nil, p.becomeLeader(elected, RemoteState{})
 	}

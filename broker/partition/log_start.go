@@ -31,8 +31,8 @@ func (p *Partition) DeleteRecords(ctx context.Context, offset cluster.Offset) (c
 	if err != nil {
 		return cluster.NoOffset, err
 	}
-	if r.Mirror {
-		return cluster.NoOffset, p.wrap(ErrMirrorTopic, nil)
+	if err := p.checkNotReadOnly(r); err != nil {
+		return cluster.NoOffset, err
 	}
 	if !p.settings.Load().CleanupPolicy.Delete() {
 		return cluster.NoOffset, p.wrap(ErrPolicyViolation, nil)
@@ -196,9 +196,11 @@ func (p *Partition) lastStableUnconfirmed(b readBounds) bool {
 }
 
 // refreshLogStart adopts the catalog's log start offset if it is higher, and
-// returns the result.
+// returns the result. An attached replica adopts the end too.
 func (p *Partition) refreshLogStart() cluster.Offset {
-	if p.cfg.Remote != nil {
+	if p.attached() {
+		p.followCatalog()
+	} else if p.cfg.Remote != nil {
 		if start, known := p.cfg.Remote.LogStartOffset(p.cfg.TopicPartition); known && start > p.log.StartOffset() {
 			return p.publishLogStart(start)
 		}

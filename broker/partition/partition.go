@@ -188,6 +188,11 @@ func New(cfg Config) *Partition {
 	p.settings.Store(&p.cfg.Settings)
 	p.everBucket.Store(cfg.Settings.Bucket)
 	p.role.Store(&role{Leadership: Leadership{Leader: cluster.NoBroker, LeaderEpoch: cluster.NoLeaderEpoch}})
+	if cfg.Settings.Attach.ReadOnly() {
+		p.log.attached = &attachedOffsets{}
+		p.followCatalog()
+		return p
+	}
 	if cfg.Remote != nil {
 		// Without a catalog entry, the partition has no remote data.
 		if _, known := cfg.Remote.LogStartOffset(cfg.TopicPartition); !known {

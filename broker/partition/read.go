@@ -46,6 +46,9 @@ func (p *Partition) Read(req ReadRequest) (ReadResult, error) {
 	if err != nil {
 		return ReadResult{}, err
 	}
+	if p.attached() {
+		return p.readAttached(r, req)
+	}
 	if req.LastFetchedEpoch >= 0 {
 		diverging, err := p.findDivergence(req)
 		if err != nil || diverging != nil {
@@ -100,7 +103,7 @@ func (p *Partition) readLocal(req ReadRequest) (ReadResult, error) {
 			if req.Offset < p.log.StartOffset() {
 				continue // deleted since the bounds were taken
 			}
-			if req.Offset < p.remoteEnd() {
+			if req.Offset < p.remoteEnd() || p.attached() {
 				return p.withWatermarks(req, b, ReadResult{Remote: true, Tier: Remote}), nil
 			}
 			if req.Offset < p.remoteOnlyEndOffset() || p.uploadingCompactedLog() {
@@ -264,6 +267,9 @@ func (p *Partition) ConsumerEpochEnd(currentLeaderEpoch, epoch cluster.LeaderEpo
 // epochEnd looks an epoch's end up in the log's leader epoch list. If that list was lost
 // and rebuilt from local batches, older epochs come from the catalog.
 func (p *Partition) epochEnd(epoch cluster.LeaderEpoch) (cluster.LeaderEpoch, cluster.Offset, bool) {
+	if p.attached() { // nothing is ever truncated
+		return epoch, p.log.EndOffset(), epoch >= 0 && epoch <= p.role.Load().LeaderEpoch
+	}
 	found, end, ok := p.log.EpochEnd(epoch)
 	if p.cfg.Remote == nil {
 		return found, end, ok

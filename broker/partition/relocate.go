@@ -24,6 +24,8 @@ type currentLog struct {
 	log atomic.Pointer[locallog.Log]
 	// changes counts truncations and resets, which invalidate a copy in progress.
 	changes atomic.Int64
+	// attached is nil unless the topic is followed or frozen. It is set before the replica is shared.
+	attached *attachedOffsets
 }
 
 func newSwappableLog(log *locallog.Log) *swappableLog {
@@ -32,19 +34,13 @@ func newSwappableLog(log *locallog.Log) *swappableLog {
 	return m
 }
 
-func (c *currentLog) ActiveBase() cluster.Offset          { return c.log.Load().ActiveBase() }
 func (c *currentLog) AssignEpoch(e cluster.LeaderEpoch)   { c.log.Load().AssignEpoch(e) }
 func (c *currentLog) Bytes() int64                        { return c.log.Load().Bytes() }
-func (c *currentLog) EndOffset() cluster.Offset           { return c.log.Load().EndOffset() }
-func (c *currentLog) FlushedOffset() cluster.Offset       { return c.log.Load().FlushedOffset() }
-func (c *currentLog) StartOffset() cluster.Offset         { return c.log.Load().StartOffset() }
-func (c *currentLog) LocalStartOffset() cluster.Offset    { return c.log.Load().LocalStartOffset() }
 func (c *currentLog) LostRanges() []locallog.MissingRange { return c.log.Load().LostRanges() }
 func (c *currentLog) Compacted() bool                     { return c.log.Load().Compacted() }
 func (c *currentLog) CompactedBelow() cluster.Offset      { return c.log.Load().CompactedBelow() }
 func (c *currentLog) Err() error                          { return c.log.Load().Err() }
 func (c *currentLog) FlushDue(now time.Time) bool         { return c.log.Load().FlushDue(now) }
-func (c *currentLog) Segments() []locallog.SegmentInfo    { return c.log.Load().Segments() }
 func (c *currentLog) SetStartOffset(o cluster.Offset)     { c.log.Load().SetStartOffset(o) }
 func (c *currentLog) SetSettings(s locallog.Settings)     { c.log.Load().SetSettings(s) }
 

@@ -13,6 +13,9 @@ import (
 // because the objects may hold keys that compaction has since deleted. It is also false for the schema registry's topic, which
 // must stay available while the object store is down.
 func (p *Partition) ShouldRestartFromTier() bool {
+	if p.attached() {
+		return false
+	}
 	end := p.log.EndOffset()
 	return p.settings.Load().Tiered && p.cfg.Topic != cluster.SchemasTopic && end == p.log.LocalStartOffset() && p.remoteEnd() > max(end, p.catalogLogStartOffset())
 }

@@ -18,6 +18,9 @@ const noOffsetCap = cluster.Offset(math.MaxInt64)
 // Checkpoints returns the offsets that are safe to persist, even during a truncation. The caller must read and record them
 // under a lock that Config.Lower also takes.
 func (p *Partition) Checkpoints() Checkpoints {
+	if p.attached() {
+		return Checkpoints{} // they describe the local log, which is empty
+	}
 	ceiling := p.checkpointCap.Load()
 	c := Checkpoints{p.log.StartOffset(), p.log.FlushedOffset(), p.HighWatermark()}
 	if ceiling == nil {

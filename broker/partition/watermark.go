@@ -37,6 +37,8 @@ func (p *Partition) advanceWatermarksLocked(r *role) {
 	flushedOffset := p.log.FlushedOffset()
 	next, starved := p.mu.leaderMark, r.leading && len(r.ISR) < r.minISR(settings)
 	switch {
+	case p.attached():
+		next = p.attachedHighWatermarkLocked(r)
 	case !r.leading:
 	case starved:
 		next = mark // the eligible leader replicas must keep all that is committed (KIP-966)

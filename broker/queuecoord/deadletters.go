@@ -102,8 +102,8 @@ func (q *Queues) deadLetterTopic(ctx context.Context, img *image.Image, s group.
 		return nil, fmt.Errorf("creating topic %s: %w", s.DeadLetterTopic, cmp.Or(err, errors.New("it is not ready yet")))
 	case !ok:
 		return nil, fmt.Errorf("topic %s does not exist; create it with %s=true", s.DeadLetterTopic, deadLetterEnableKey)
-	case t.IsMirror():
-		return nil, fmt.Errorf("topic %s: %w", t.Name, partition.ErrMirrorTopic)
+	case t.ReadOnly():
+		return nil, t.CheckWritable()
 	case !q.cfg.TopicSettings(img, t).DeadLetters:
 		return nil, fmt.Errorf("topic %s needs %s=true", t.Name, deadLetterEnableKey)
 	}

@@ -447,7 +447,7 @@ func (m *Manager) logConfig(settings config.Topic, f folder, o openOptions) (loc
 		cfg.LogStart = max(cfg.LogStart, o.start)
 		mark = max(mark, o.highWatermark)
 	}
-	if m.cfg.Remote != nil {
+	if m.cfg.Remote != nil && !settings.Attach.ReadOnly() { // an attached replica's log stays empty, at offset 0
 		if start, known := m.cfg.Remote.LogStartOffset(f.TopicPartition()); known {
 			cfg.LogStart = start
 		}

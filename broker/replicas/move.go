@@ -339,7 +339,7 @@ func (m *Moves) renameAndOpenCopy(r *replica, f folder, futurePath string, old *
 	if o, ok := r.dir.Starts.Get(r.Key); ok {
 		start = max(start, o)
 	}
-	for file, o := range map[*logdir.Checkpoint]cluster.Offset{&f.dir.Starts: start, &f.dir.Recovery: old.EndOffset(), &f.dir.Marks: r.p.HighWatermark()} {
+	for file, o := range map[*logdir.Checkpoint]cluster.Offset{&f.dir.Starts: start, &f.dir.Recovery: old.EndOffset(), &f.dir.Marks: min(r.p.HighWatermark(), old.EndOffset())} {
 		file.Set(f.Key, o)
 		if err := file.WriteChanges(); err != nil {
 			return nil, err

@@ -24,6 +24,11 @@ func (l liveSettings) topic(img *image.Image, t *image.Topic) config.Topic {
 	if t.IsMirror() { // its log start follows the source's (M6)
 		s.RetentionTime, s.RetentionBytes = config.Forever, config.Unlimited
 	}
+	if t.IsAttached() { // only the source deletes and compacts, and nothing is uploaded (A2)
+		s.RetentionTime, s.RetentionBytes = config.Forever, config.Unlimited
+		s.LocalRetentionTime, s.LocalRetentionBytes = config.Forever, config.Unlimited
+		s.TierCopyDisabled, s.TierCompacted = true, false
+	}
 	if t.Hold != cluster.NoHold {
 		s.RetentionTime, s.RetentionBytes = config.Forever, config.Unlimited
 		if !s.TierCompacted { // remote compaction checks Hold itself, and needs the real limits to measure its lag

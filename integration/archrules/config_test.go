@@ -61,6 +61,7 @@ var usedWhileParsing = map[string]string{
 	"follower.replication.throttled.replicas":        "broker/replicaquota reads it with config.ListsReplica",
 	"reassignment.throttled.rate":                    "config.ReassignmentRate passes it to broker/replicaquota",
 
+	"attach.as.of.ms":  "image.Topic reads it",
 	"mirror.name":      "image.Topic reads it",
 	"mirror.source.id": "image.Topic reads it",
 	"mirror.stopped":   "image.Topic reads it",

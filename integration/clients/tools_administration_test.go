@@ -30,7 +30,7 @@ func TestKafkaCluster(t *testing.T) {
 func TestKafkaFeaturesAndQuorum(t *testing.T) {
 	t.Parallel()
 	s := kit.Start(t, nil)
-	require.Regexp(t, `Feature: strandline\.version\s+SupportedMinVersion: 1\s+SupportedMaxVersion: 6\s+FinalizedVersionLevel: 1`,
+	require.Regexp(t, `Feature: strandline\.version\s+SupportedMinVersion: 1\s+SupportedMaxVersion: 7\s+FinalizedVersionLevel: 1`,
 		tool(t, s, "", "FeatureCommand", "describe"))
 	out, errOut, code := kit.KafkaTool(t, "", "org.apache.kafka.tools.FeatureCommand", "--bootstrap-server", s.Addr, "downgrade", "--feature", "strandline.version=0")
 	require.NotZero(t, code)

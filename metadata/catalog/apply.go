@@ -18,7 +18,7 @@ const (
 // Apply validates one event against a partition's catalog and returns the resulting writes, without performing them. If the event
 // is refused, the error wraps a sentinel error of package request. Any other error is a read error from r.
 //
-// Every event can be repeated, so a leader can retry after a lost response.
+// Every event except AdoptedEvent can be repeated, so a leader can retry after a lost response.
 func Apply(ctx Context, sum Summary, r Reader, ev Event) (Edit, error) {
 	if err := checkLeaderEpoch(ctx, ev.epoch()); err != nil && !plantedBugAllowsSwap(ctx, ev) {
 		return Edit{}, err
@@ -49,6 +49,8 @@ func Apply(ctx Context, sum Summary, r Reader, ev Event) (Edit, error) {
 		return applyReset(ctx, sum, r, ev)
 	case RestoredEvent:
 		return applySegmentRestored(ctx, sum, r, ev)
+	case AdoptedEvent:
+		return applyObjectsAdopted(ctx, sum, r, ev)
 	}
 	return Edit{}, fmt.Errorf("catalog event %T is not known", ev)
 }
@@ -163,7 +165,7 @@ func applySegmentPublished(ctx Context, sum Summary, r Reader, ev PublishedEvent
 // appendLiveSegment makes s the last live segment.
 func (e *Edit) appendLiveSegment(ctx Context, s Segment, epoch cluster.LeaderEpoch) error {
 	sum := &e.Summary
-	if err := checkObject(s.ID, s.Object, epoch); err != nil {
+	if err := CheckObject(s.ID, s.Object, epoch); err != nil {
 		return err
 	}
 	if s.Object.FirstEpoch < sum.LastEpoch {
@@ -204,8 +206,8 @@ func checkPublishable(ctx Context, s Segment, epoch cluster.LeaderEpoch) error {
 	return nil
 }
 
-// checkObject returns an error if the summary's values are impossible for a completely uploaded object.
-func checkObject(id cluster.SegmentID, o request.ObjectSummary, epoch cluster.LeaderEpoch) error {
+// CheckObject returns an error if the summary's values are impossible for an object that was completely uploaded by that epoch.
+func CheckObject(id cluster.SegmentID, o request.ObjectSummary, epoch cluster.LeaderEpoch) error {
 	ok := o.SegmentBytes > 0 && o.IndexPosition >= o.SegmentBytes && o.IndexBytes >= 0 && o.FooterBytes >= 0 &&
 		o.IndexPosition <= o.ObjectBytes && o.IndexBytes <= o.ObjectBytes-o.IndexPosition &&
 		o.FooterBytes <= o.ObjectBytes-o.IndexPosition-o.IndexBytes &&

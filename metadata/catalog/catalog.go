@@ -98,7 +98,7 @@ type Summary struct {
 	// LastEpoch is the leader epoch of the last published batch; -1: none.
 	LastEpoch cluster.LeaderEpoch
 
-	// The fields below are zero unless the partition was compacted in the tier, or imported.
+	// The fields below are zero unless the partition was compacted in the tier, imported or attached.
 
 	// Generation rises whenever live segments are replaced, and when an import ends.
 	Generation int64
@@ -170,7 +170,7 @@ type Reader interface {
 }
 
 // Edit holds the writes that result from an event. Put lists the segments to store; storing one in a state other than Live
-// removes it from the live segments and keeps its base offset. Delete lists non-live segments to remove. Put must be
+// removes it from the live segments and keeps its base offset. Delete lists the segments to remove, and is applied first. Put must be
 // applied in order, because a replacement segment has the same base offset as the first segment that it replaces.
 type Edit struct {
 	Summary Summary

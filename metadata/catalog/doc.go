@@ -12,6 +12,7 @@
 //
 //	started -> live -> replaced | expired -> gone
 //	started (given up, or past its deadline) -> gone
+//	live -> gone, in an attached partition, whose objects are another cluster's
 //
 // where gone means that the catalog has forgotten it. The segments of a
 // deleted topic count as expired from the moment of the deletion, whatever
@@ -39,7 +40,7 @@
 //     with it.
 //   - C10 During an import, all live segments are uploads of one leader epoch, and
 //     no lookup finds them.
-//   - C11 Without swaps, clean points, imports and their repair, every value is
+//   - C11 Without swaps, clean points, imports, their repair and adoptions, every value is
 //     stored in version 1.
 //
 // Errors: the sentinels of package request for refused events; *CorruptError

@@ -30,6 +30,10 @@ func EventForRequest(req request.Request, now time.Time) (cluster.TopicPartition
 		}
 	case request.RecordCleanPoint:
 		return r.Partition, CleanPointEvent{LeaderEpoch: r.LeaderEpoch, Offset: r.Offset, WaitMs: r.Wait.Milliseconds()}
+	case request.AdoptObjects:
+		return r.Partition, AdoptedEvent{
+			LeaderEpoch: r.LeaderEpoch, Generation: r.Generation, LogStart: r.LogStart, RemoteEnd: r.RemoteEnd, Segments: r.Segments,
+		}
 	case request.BeginImport:
 		return r.Partition, ImportEvent{LeaderEpoch: r.LeaderEpoch, Base: r.Base, End: r.End}
 	}

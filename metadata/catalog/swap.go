@@ -57,7 +57,7 @@ func applySegmentsSwapped(ctx Context, sum Summary, r Reader, ev SwappedEvent) (
 	if err != nil {
 		return Edit{}, err
 	}
-	if err := checkObject(ev.Output, ev.Object, ev.LeaderEpoch); err != nil {
+	if err := CheckObject(ev.Output, ev.Object, ev.LeaderEpoch); err != nil {
 		return Edit{}, err
 	}
 	first, last := inputs[0], inputs[len(inputs)-1]

@@ -242,6 +242,7 @@ var recordReaders = map[Kind]func(*varint.Reader) Record{
 	KindImportBegun:           readSegmentChanged(readImportEvent),
 	KindCatalogReset:          readSegmentChanged(readCatalogResetEvent),
 	KindSegmentRestored:       readSegmentChanged(readSegmentRestoredEvent),
+	KindObjectsAdopted:        readSegmentChanged(readObjectsAdoptedEvent),
 }
 
 func appendBrokerRegistered(b []byte, v BrokerRegistered) []byte {

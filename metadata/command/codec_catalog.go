@@ -33,11 +33,26 @@ func appendSegmentChanged(b []byte, v SegmentChanged) []byte {
 	case catalog.ResetEvent:
 		return appendInts(b, int64(ev.LeaderEpoch), ev.Generation, int64(ev.Floor), int64(ev.Base))
 	case catalog.RestoredEvent:
-		s := ev.Segment
-		b = appendObjectSummaryWithFlags(catalog.AppendSpan(varint.Int(b, int64(ev.LeaderEpoch)), s.SegmentSpan), s.Object)
-		return appendInts(b, int64(s.FilteredAt), s.Generation, s.UploadedMs)
+		return appendRestoredSegment(varint.Int(b, int64(ev.LeaderEpoch)), ev.Segment)
+	case catalog.AdoptedEvent:
+		b = appendInts(b, int64(ev.LeaderEpoch), ev.Generation, int64(ev.LogStart), int64(ev.RemoteEnd))
+		b = varint.Uint(b, uint64(len(ev.Segments)))
+		for _, s := range ev.Segments {
+			b = appendRestoredSegment(b, s)
+		}
 	}
 	return b
+}
+
+func appendRestoredSegment(b []byte, s request.RestoredSegment) []byte {
+	b = appendObjectSummaryWithFlags(catalog.AppendSpan(b, s.SegmentSpan), s.Object)
+	return appendInts(b, int64(s.FilteredAt), s.Generation, s.UploadedMs)
+}
+
+func readRestoredSegment(r *varint.Reader) request.RestoredSegment {
+	return request.RestoredSegment{
+		SegmentSpan: catalog.ReadSpan(r), Object: readObjectSummaryWithFlags(r), FilteredAt: readOffset(r), Generation: r.Int(), UploadedMs: r.Int(),
+	}
 }
 
 // readSegmentChanged returns a decoder for SegmentChanged records that uses readEvent to decode the record's catalog event.
@@ -86,9 +101,15 @@ func readCatalogResetEvent(r *varint.Reader) catalog.Event {
 }
 
 func readSegmentRestoredEvent(r *varint.Reader) catalog.Event {
-	return catalog.RestoredEvent{LeaderEpoch: readEpoch(r), Segment: request.RestoredSegment{
-		SegmentSpan: catalog.ReadSpan(r), Object: readObjectSummaryWithFlags(r), FilteredAt: readOffset(r), Generation: r.Int(), UploadedMs: r.Int(),
-	}}
+	return catalog.RestoredEvent{LeaderEpoch: readEpoch(r), Segment: readRestoredSegment(r)}
+}
+
+func readObjectsAdoptedEvent(r *varint.Reader) catalog.Event {
+	ev := catalog.AdoptedEvent{LeaderEpoch: readEpoch(r), Generation: r.Int(), LogStart: readOffset(r), RemoteEnd: readOffset(r)}
+	for range r.Count(32) {
+		ev.Segments = append(ev.Segments, readRestoredSegment(r))
+	}
+	return ev
 }
 
 // appendEventVersion2Fields appends the extra fields that version 2 of a catalog event's record has.

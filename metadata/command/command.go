@@ -63,6 +63,7 @@ const (
 	KindTopicHeld             Kind = 40
 	KindRecoveryMarked        Kind = 41
 	KindMovementSet           Kind = 50
+	KindObjectsAdopted        Kind = 60
 )
 
 // ControllerStarted begins a controller epoch. Apply checks the command's controller epoch
@@ -309,6 +310,8 @@ func (s SegmentChanged) kind() Kind {
 		return KindCatalogReset
 	case catalog.RestoredEvent:
 		return KindSegmentRestored
+	case catalog.AdoptedEvent:
+		return KindObjectsAdopted
 	}
 	return 0
 }

@@ -115,6 +115,9 @@ var samples = map[string]Record{
 	"clean_point_recorded": SegmentChanged{Partition: part, Event: catalog.CleanPointEvent{LeaderEpoch: 6, Offset: 20, WaitMs: 86_400_000}},
 	"import_begun":         SegmentChanged{Partition: part, Event: catalog.ImportEvent{LeaderEpoch: 6, Base: 5, End: catalog.ImportEndUnknown}},
 	"catalog_reset":        SegmentChanged{Partition: part, Event: catalog.ResetEvent{LeaderEpoch: 6, Generation: 3, Floor: 9, Base: 5}},
+	"objects_adopted": SegmentChanged{Partition: part, Event: catalog.AdoptedEvent{
+		LeaderEpoch: 1006, Generation: 3, LogStart: 5, RemoteEnd: 20, Segments: []request.RestoredSegment{{SegmentSpan: span, Object: flagged(true), UploadedMs: 7}},
+	}},
 	"segment_restored": SegmentChanged{Partition: part, Event: catalog.RestoredEvent{LeaderEpoch: 6, Segment: request.RestoredSegment{
 		SegmentSpan: span, Object: flagged(true), FilteredAt: 12, Generation: 3, UploadedMs: 1_700_000_000_000,
 	}}},
@@ -171,15 +174,16 @@ func TestLevels(t *testing.T) {
 		2: " 4.2 7.2 8.2 16.1 17.1",
 		4: " 20.2 21.2 25.1 26.1 27.1 28.1 29.1 30.1 40.1 41.1 50.1",
 		6: " 25.2",
+		7: " 60.1",
 	}, got)
 	for name, r := range samples {
 		_, err := Encode(Command{Level: 1, Records: []Record{r}})
 		require.Equal(t, LevelOf(r) > 1, errors.Is(err, ErrAboveLevel), name)
 	}
-	b, err := Encode(Command{Level: 7, Records: []Record{samples["topic_deleted"]}})
+	b, err := Encode(Command{Level: 8, Records: []Record{samples["topic_deleted"]}})
 	require.NoError(t, err)
 	_, err = Decode(b)
-	require.ErrorContains(t, err, "supports level 7 of strandline.version")
+	require.ErrorContains(t, err, "supports level 8 of strandline.version")
 }
 
 func TestRefuses(t *testing.T) {
@@ -217,7 +221,7 @@ func TestUnknownRecord(t *testing.T) {
 		var ue *UnknownRecordError
 		require.True(t, errors.As(err, &ue), "%v", err)
 		require.Equal(t, Level+1, ue.Needs)
-		require.ErrorContains(t, err, "supports level 7 of strandline.version")
+		require.ErrorContains(t, err, "supports level 8 of strandline.version")
 	}
 }
 

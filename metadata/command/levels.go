@@ -11,10 +11,9 @@ import (
 
 // Level is the highest metadata format version (feature "strandline.version") that this build can read. Commands are written at
 // the cluster's finalised level, which may be lower.
-const Level cluster.FeatureLevel = 6
+const Level cluster.FeatureLevel = 7
 
-// ReleaseOf returns the number of the first release that supports a level from 1 to Level. Releases 0.1 to 0.6 each added one.
-// Release 0.7 adds none, so the next level needs a case here.
+// ReleaseOf returns the number of the first release that supports a level from 1 to Level. Releases 0.1 to 0.7 each added one.
 func ReleaseOf(level cluster.FeatureLevel) string { return fmt.Sprintf("0.%d", level) }
 
 // ErrAboveLevel is returned by Encode for a record that needs a higher metadata level than the command has.
@@ -48,6 +47,8 @@ var levelByRecordVersion = map[recordVersion]cluster.FeatureLevel{
 	{KindMovementSet, 1}:        4,
 
 	{KindSegmentsSwapped, 2}: 6,
+
+	{KindObjectsAdopted, 1}: 7,
 }
 
 // LevelOf returns the lowest metadata level at which r can be written.

@@ -111,6 +111,7 @@ type Broker struct {
 	RemoteListTimeout  time.Duration
 	TierUploadDeadline time.Duration
 	TierManifestEvery  time.Duration
+	TierAttachEvery    time.Duration // remote.attach.interval.ms
 	TierDeleteDelay    time.Duration // grace period before an object is deleted
 	TierRecoveryWindow time.Duration
 	BackupCredentials  bool // remote.backup.credentials.enable
@@ -118,8 +119,9 @@ type Broker struct {
 
 // Store configures the object store of the tier.
 type Store struct {
-	URL             string // remote.store.url or its default; never empty
-	Explicit        bool   // remote.store.url was set
+	URL             string // remote.store.url, remote.attach.url or the default; never empty
+	Explicit        bool   // remote.store.url or remote.attach.url was set
+	Attached        bool   // remote.attach.url was set, so the store is another cluster's
 	Driver          string // aws or minio
 	Endpoint        string
 	Region          string
@@ -132,6 +134,14 @@ type Store struct {
 	PartBytes       int64
 	RequestTimeout  time.Duration
 	Prices          Prices
+}
+
+// URLKey returns the key that sets URL.
+func (s Store) URLKey() string {
+	if s.Attached {
+		return AttachURLKey
+	}
+	return "remote.store.url"
 }
 
 // Cache configures the cache of remote reads.

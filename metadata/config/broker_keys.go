@@ -157,6 +157,11 @@ func storeKeys() []Key {
 	return []Key{
 		optionalKey("remote.store.url", String, nil,
 			"Location of the tier: file:///DIR, s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, azblob://ACCOUNT/CONTAINER/PREFIX or mem:. If not set, topics with remote.storage.enable=true use ./data/tier.").notInKafka(),
+		optionalKey(AttachURLKey, String, nil,
+			"Location of another cluster's tier, whose topics `strandline tier attach` serves. It takes the place of remote.store.url, and the other remote.store keys apply. "+
+				"The node only gets and lists objects there.").notInKafka(),
+		defineKey("remote.attach.interval.ms", Long, "30000", atLeast(1),
+			"How often the leader of a followed partition looks for a new manifest of its source. Each look is one list request.").notInKafka(),
 		defineKey("remote.store.driver", String, "aws", oneOf{"aws", "minio"}, "Client library for s3 URLs: the AWS SDK or minio-go. Both write the same objects.").notInKafka(),
 		optionalKey("remote.store.endpoint", String, nil, "URL of an S3-compatible store, an emulator or a private endpoint. If not set, the cloud's public endpoint is used.").notInKafka(),
 		optionalKey("remote.store.region", String, nil, "Region of an S3 bucket.").notInKafka(),

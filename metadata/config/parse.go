@@ -192,6 +192,7 @@ func parseScalarFields(v values) Broker {
 		TierTaskEvery:      v.ms("remote.log.manager.task.interval.ms"),
 		RemoteListTimeout:  v.ms("remote.list.offsets.request.timeout.ms"),
 		TierUploadDeadline: v.timeout("remote.upload.deadline.ms"),
+		TierAttachEvery:    v.ms("remote.attach.interval.ms"),
 		TierManifestEvery:  v.ms("remote.manifest.interval.ms"),
 		TierDeleteDelay:    v.ms("remote.object.delete.delay.ms"),
 		BackupCredentials:  v.bool("remote.backup.credentials.enable"),
@@ -237,7 +238,11 @@ func parseDirectories(b *Broker, v values) error {
 
 func parseStore(b *Broker, v values) error {
 	s := &b.Store
-	s.URL = v.text("remote.store.url")
+	s.Attached = v.text(AttachURLKey) != ""
+	if s.Attached && v.text("remote.store.url") != "" {
+		return keyErr(AttachURLKey, "%s and remote.store.url are both set: an attached node has no tier of its own, so remove one of them", AttachURLKey)
+	}
+	s.URL = v.text(s.URLKey())
 	s.Driver = v.text("remote.store.driver")
 	s.Endpoint = v.text("remote.store.endpoint")
 	s.Region, s.PathStyle = v.text("remote.store.region"), v.bool("remote.store.path.style")
@@ -253,6 +258,9 @@ func parseStore(b *Broker, v values) error {
 	b.TierByDefault, b.TierCompactedByDefault = s.Explicit, v.bool("log.remote.storage.compacted.enable")
 	if set, ok := v.get("log.remote.storage.enable").(bool); ok {
 		b.TierByDefault = set
+	}
+	if s.Attached {
+		b.TierByDefault, b.TierCompactedByDefault = false, false
 	}
 	if !s.Explicit {
 		dir, err := filepath.Abs("data/tier")
@@ -272,7 +280,7 @@ func parseStore(b *Broker, v values) error {
 		return keyErr("remote.store.access.key.id", "remote.store.access.key.id and remote.store.secret.access.key go together: one of them is missing")
 	}
 	if s.Explicit {
-		return checkStoreURL(s.URL)
+		return checkStoreURL(s.URLKey(), s.URL)
 	}
 	return nil
 }
@@ -283,7 +291,7 @@ func FileURL(dir string) string {
 	return "file://" + strings.NewReplacer("%", "%25", "#", "%23", "?", "%3F").Replace(dir)
 }
 
-func checkStoreURL(url string) error {
+func checkStoreURL(key, url string) error {
 	scheme, rest, _ := strings.Cut(url, "://")
 	path, isFile := strings.CutPrefix(url, "file://")
 	switch {
@@ -291,10 +299,10 @@ func checkStoreURL(url string) error {
 	case (scheme == "s3" || scheme == "gs" || scheme == "azblob") && rest != "" && rest[0] != '/':
 	case isFile && strings.HasPrefix(path, "/"):
 	case isFile:
-		return keyErr("remote.store.url", "remote.store.url=%s: a directory is written file:///DIR, with an absolute path", url)
+		return keyErr(key, "%s=%s: a directory is written file:///DIR, with an absolute path", key, url)
 	default:
 		url, _, _ = strings.Cut(url, "?") // the query may hold a secret
-		return keyErr("remote.store.url", "remote.store.url=%s: want file:///DIR, s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, azblob://ACCOUNT/CONTAINER/PREFIX or mem:", url)
+		return keyErr(key, "%s=%s: want file:///DIR, s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, azblob://ACCOUNT/CONTAINER/PREFIX or mem:", key, url)
 	}
 	return nil
 }

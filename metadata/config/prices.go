@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"strings"
@@ -69,7 +70,7 @@ func billingItemOfPriceKey(key string) string {
 func (v values) prices() Prices {
 	p := DefaultPrices()
 	for _, list := range PriceLists() {
-		if strings.HasPrefix(v.text("remote.store.url"), list.Scheme+":") {
+		if strings.HasPrefix(cmp.Or(v.text("remote.store.url"), v.text(AttachURLKey)), list.Scheme+":") {
 			p = list.Prices
 		}
 	}

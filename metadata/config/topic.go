@@ -65,6 +65,8 @@ type Topic struct {
 
 	// Bucket is true if write.path is "bucket". The key is never inherited from a broker, so all brokers agree on it.
 	Bucket bool
+	// Attach is attach.mode.
+	Attach AttachMode
 
 	SegmentBytes  int64 // segment.bytes, or internal.segment.bytes if that is set
 	SegmentAge    time.Duration
@@ -277,6 +279,7 @@ func EffectiveTopic(l Layers) Topic {
 		VerifyTransactions:   l.brokerValue("transaction.partition.verification.enable") != false,
 	}
 	t.Bucket = l.Topic[WritePathKey] == WritePathBucket
+	t.Attach = AttachMode(l.Topic[AttachModeKey])
 	t.TierCompacted = t.Tiered && l.topicSetsCompact()
 	t.CompressionType = l.resolve(topicTable.byName["compression.type"]).text
 	if l.resolve(topicTable.byName["message.timestamp.type"]).text == "LogAppendTime" {

@@ -41,6 +41,9 @@ var (
 
 func topicKeys() []Key {
 	return []Key{
+		internal(optionalKey(AttachAsOfKey, Long, nil, "The time as of which an attached topic shows its source's uploads. Only the controller sets it.").notInKafka()),
+		internal(optionalKey(AttachModeKey, String, nil,
+			"How a topic serves the objects of another cluster: followed, frozen or branch. Only the controller sets it.").notInKafka()),
 		defineKey("cleanup.policy", List, "delete", cleanupPolicies,
 			"How old data is removed. delete removes segments by retention, and compact keeps the last record of each key. An empty list keeps everything.").
 			withSynonyms("log.cleanup.policy"),

@@ -130,10 +130,15 @@ func (c *Controller) alterTopic(a request.AlterConfig) ([]command.Record, error)
 	if err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(checkSchemasTopicConfigChanges(t, diff), checkMirrorConfigChanges(t, diff)); err != nil {
+	if err := checkClientConfigChanges(t, diff); err != nil {
 		return nil, err
 	}
 	return c.topicConfigRecords(t, after, diff, a)
+}
+
+// checkClientConfigChanges refuses the changes to a topic's configs that no client may make. t is empty for a new topic.
+func checkClientConfigChanges(t *image.Topic, diff []command.ConfigChange) error {
+	return cmp.Or(checkSchemasTopicConfigChanges(t, diff), checkMirrorConfigChanges(t, diff), checkAttachConfigChanges(t, diff))
 }
 
 // topicConfigRecords validates a topic's new overrides, and returns the records that apply diff. t is empty if the topic does not

@@ -294,6 +294,8 @@ func (c *Controller) Handle(req request.Request, now time.Time) Output {
 		return c.takeOutputWithResult(nil, c.restoreTopics(r))
 	case request.RecoverTopics:
 		return c.takeOutputWithResult(nil, c.recoverTopics(r))
+	case request.AttachTopics:
+		return c.takeOutputWithResult(nil, c.attachTopics(r))
 	case request.EaseHolds:
 		return c.takeOutputWithResult(nil, c.relaxRecoveryHolds(r))
 	case request.MarkRecovery:

@@ -49,6 +49,8 @@ func (c *Controller) raiseMetadataLevel(level, transactionVersion cluster.Featur
 	}
 	purpose := "transactions; releases without them"
 	switch level {
+	case image.AttachLevel:
+		purpose = "attached topics; releases without them"
 	case image.RepairLevel:
 		purpose = "mirrors and repairs of objects; releases without them"
 	case image.BucketLevel:
@@ -124,6 +126,8 @@ func (c *Controller) metadataLevelRefusalReason(want, currentLevel cluster.Featu
 		return c.img.TransactionsUnsupportedReason()
 	case want == image.CompactionLevel:
 		return c.img.CompactionUnsupportedReason()
+	case want == image.AttachLevel:
+		return c.img.AttachUnsupportedReason()
 	case want == image.RepairLevel:
 		return c.img.RepairUnsupportedReason()
 	case want == image.BucketLevel:

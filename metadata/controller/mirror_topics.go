@@ -164,7 +164,7 @@ func checkMirrorConfigChanges(t *image.Topic, changes []command.ConfigChange) er
 	for _, change := range changes {
 		switch state := config.IsMirrorStateKey(change.Key); {
 		case t.IsMirror() && (state || config.IsMirroredKey(change.Key)):
-			return request.Refuse(request.ErrPolicyViolation, "%s cannot be changed. %v", change.Key, t.CheckNotMirror())
+			return request.Refuse(request.ErrPolicyViolation, "%s cannot be changed. %v", change.Key, t.CheckWritable())
 		case state:
 			return request.Refuse(request.ErrInvalidConfig, "Only a mirror sets %s. See `strandline mirror create`.", change.Key)
 		}

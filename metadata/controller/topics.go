@@ -43,7 +43,7 @@ func (c *Controller) createTopics(r request.CreateTopics) (request.Result, error
 		case total > maxNewPartitionsPerRequest:
 			out.Err = request.Refuse(request.ErrPolicyViolation, "Excessively large number of partitions per request.")
 		default:
-			if out.Err = checkMirrorConfigChanges(&image.Topic{}, command.ChangesBetween(nil, nt.Configs)); out.Err == nil {
+			if out.Err = checkClientConfigChanges(&image.Topic{}, command.ChangesBetween(nil, nt.Configs)); out.Err == nil {
 				rs = c.createTopic(nt, out, load, unified)
 			}
 		}
@@ -223,7 +223,7 @@ func (c *Controller) deleteTopics(r request.DeleteTopics) (request.Result, error
 			result.Errs[n] = request.Refuse(request.ErrTopicDeletionDisabled, "Topic deletion is disabled.")
 		case isSchemasTopic(t):
 			result.Errs[n] = request.Refuse(request.ErrInvalidTopicName, "%s holds the schema registry, and cannot be deleted.", t.Name)
-		case t.Hold != cluster.NoHold:
+		case t.Hold != cluster.NoHold && !t.IsAttached():
 			result.Errs[n] = request.Refuse(request.ErrInvalidRequest, "Topic %s was recovered, and cannot be deleted before `strandline tier resume`.", t.Name)
 		case seen[t.ID] > 1 && ref.Name != "":
 			result.Errs[n] = request.Refuse(request.ErrInvalidRequest, "Duplicate topic name.")
@@ -269,8 +269,8 @@ func (c *Controller) createPartitions(r request.CreatePartitions) (request.Resul
 	load := c.newReplicaLoad()
 	for n, mp := range r.Topics {
 		switch t, exists := c.img.Topic(mp.Name); {
-		case exists && t.IsMirror():
-			result.Errs[n] = t.CheckNotMirror()
+		case exists && t.ReadOnly():
+			result.Errs[n] = t.CheckWritable()
 		case counts[mp.Name] > 1:
 			result.Errs[n] = request.Refuse(request.ErrInvalidRequest, "Duplicate topic name.")
 		case total > maxNewPartitionsPerRequest:

@@ -166,11 +166,3 @@ func (t *Topic) MirrorSyncedAt() time.Time {
 	ms, _ := strconv.ParseInt(t.Configs[config.MirrorSyncedKey], 10, 64)
 	return time.UnixMilli(ms)
 }
-
-// CheckNotMirror returns the refusal that a client gets for a change to a mirror topic, or nil for an ordinary topic.
-func (t *Topic) CheckNotMirror() error {
-	if !t.IsMirror() {
-		return nil
-	}
-	return request.Refuse(request.ErrPolicyViolation, "Topic %s is a read-only copy that follows its source until `strandline mirror promote %s`.", t.Name, t.Mirror())
-}

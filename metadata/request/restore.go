@@ -36,7 +36,7 @@ type RecoveredTopic struct {
 }
 
 // EaseHolds relaxes the restriction (hold) on recovered topics by one step, to To. It skips topics
-// whose current hold is not exactly one step stricter than To.
+// whose current hold is not exactly one step stricter than To. An attached topic takes all steps at once.
 type EaseHolds struct {
 	Topics []cluster.TopicID
 	To     cluster.RecoveryHold

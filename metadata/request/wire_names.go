@@ -8,11 +8,13 @@ import "reflect"
 var requestTypes = typesByName(
 	AbandonSegment{},
 	AddVoter{},
+	AdoptObjects{},
 	AdvanceLogStart{},
 	AllocateProducerIDs{},
 	AlterConfigs{},
 	AlterMirror{},
 	AssignDirs{},
+	AttachTopics{},
 	BeginImport{},
 	ChangeAccess{},
 	ChangeISR{},

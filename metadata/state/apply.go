@@ -270,7 +270,8 @@ func (e *catalogEdits) removeSegment(tp cluster.TopicPartition, id cluster.Segme
 	return nil
 }
 
-// addTopicTombstone writes a tombstone for a deleted topic, if the catalog has any entries for it.
+// addTopicTombstone writes a tombstone for a deleted topic, if the catalog has any entries for it. An attached
+// topic has no objects to delete. It loses its entries at once, and its tombstone keeps it from being attached again.
 func (e *catalogEdits) addTopicTombstone(topic cluster.TopicID) error {
 	t, ok := e.from.TopicByID(topic)
 	if !ok {
@@ -284,11 +285,14 @@ func (e *catalogEdits) addTopicTombstone(topic cluster.TopicID) error {
 			e.changed = append(e.changed, tp)
 		}
 	}
-	if !known {
+	if !known && !t.IsAttached() {
 		return nil
 	}
 	d := catalog.DeletedTopic{
 		Topic: topic, Name: t.Name, Partitions: int32(len(t.Partitions)), DeletedMs: e.nowMs,
+	}
+	if t.IsAttached() {
+		e.forgetEntries(d)
 	}
 	e.setDeleted(topic, &d)
 	e.batch.Set(store.DeletedTopicKey(topic), catalog.AppendDeletedTopic(nil, d))
@@ -319,22 +323,27 @@ func (e *catalogEdits) purgeDeletedTopic(topic cluster.TopicID) error {
 	if !e.hasTombstone(topic) {
 		return nil
 	}
-	for _, r := range store.TopicCatalog(topic) {
-		e.batch.DeleteRange(r)
-	}
 	d, ok := e.deleted[topic]
 	if !ok {
 		known := e.base.deleted[topic]
 		d = &known
 	}
+	e.forgetEntries(*d)
+	e.setDeleted(topic, nil)
+	return nil
+}
+
+// forgetEntries removes a deleted topic's segments, summaries and stored tombstone.
+func (e *catalogEdits) forgetEntries(d catalog.DeletedTopic) {
+	for _, r := range store.TopicCatalog(d.Topic) {
+		e.batch.DeleteRange(r)
+	}
 	for n := range d.Partitions {
-		tp := cluster.TopicPartition{Topic: topic, Partition: n}
+		tp := cluster.TopicPartition{Topic: d.Topic, Partition: n}
 		if _, ok := e.summary(tp); ok {
 			delete(e.summaries, tp)
 			e.forgotten = append(e.forgotten, tp)
 			e.changed = append(e.changed, tp)
 		}
 	}
-	e.setDeleted(topic, nil)
-	return nil
 }

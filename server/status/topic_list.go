@@ -17,7 +17,7 @@ func (r *Reporter) traits(_ context.Context, q Query) (map[string]report.TopicTr
 		if !q.includesTopic(t) {
 			continue
 		}
-		traits := report.TopicTraits{ReadOnly: t.CheckNotMirror() != nil}
+		traits := report.TopicTraits{ReadOnly: t.ReadOnly()}
 		if q.showsConfigs(t) {
 			settings := r.topicConfig(t)
 			traits.Compacted, traits.Bucket = settings.CleanupPolicy.Compact(), settings.Bucket

@@ -148,6 +148,7 @@ func fates() map[string]fate {
 		"ImportBegun":           {leftOut: "only the lost disks had the whole log; the plan names the loss"},
 		"TopicHeld":             {leftOut: "every recovered topic is held anew"},
 		"RecoveryMarked":        {leftOut: "a cluster writes no snapshot until its recovery has ended"},
+		"ObjectsAdopted":        {leftOut: "an attached cluster has no store of its own, and is attached again instead"},
 	}
 }
 

@@ -1,0 +1,125 @@
+package partition
+
+import (
+	"sync/atomic"
+
+	"strandline/broker/storage/locallog"
+	"strandline/internal/cluster"
+)
+
+// attachedOffsets are the offsets of a replica of a followed or frozen topic (P21). Its log on disk stays empty, at offset 0.
+// The rest of this package sees an empty log that starts at end, with the tier below it. So new records cost no write.
+type attachedOffsets struct{ start, end atomic.Int64 }
+
+// attached reports whether the topic is followed or frozen. A branch has an ordinary log.
+func (p *Partition) attached() bool { return p.log.attached != nil }
+
+// endOr returns one of the log's offsets. In an attached replica, each of them is the end.
+func (c *currentLog) endOr(offset func(*locallog.Log) cluster.Offset) cluster.Offset {
+	if c.attached != nil {
+		return cluster.Offset(c.attached.end.Load())
+	}
+	return offset(c.log.Load())
+}
+
+func (c *currentLog) ActiveBase() cluster.Offset    { return c.endOr((*locallog.Log).ActiveBase) }
+func (c *currentLog) EndOffset() cluster.Offset     { return c.endOr((*locallog.Log).EndOffset) }
+func (c *currentLog) FlushedOffset() cluster.Offset { return c.endOr((*locallog.Log).FlushedOffset) }
+
+func (c *currentLog) LocalStartOffset() cluster.Offset {
+	return c.endOr((*locallog.Log).LocalStartOffset)
+}
+
+func (c *currentLog) StartOffset() cluster.Offset {
+	if c.attached != nil {
+		return cluster.Offset(c.attached.start.Load())
+	}
+	return c.log.Load().StartOffset()
+}
+
+func (c *currentLog) Segments() []locallog.SegmentInfo {
+	segments := c.log.Load().Segments()
+	if c.attached != nil {
+		end := c.EndOffset()
+		for i := range segments {
+			segments[i].Base, segments[i].Next = end, end
+		}
+	}
+	return segments
+}
+
+// followCatalog raises an attached replica's start and end to the catalog's. It does no I/O.
+func (p *Partition) followCatalog() {
+	if p.cfg.Remote == nil {
+		return
+	}
+	// The end is read second, so that it is not older than the start.
+	start, _ := p.cfg.Remote.LogStartOffset(p.cfg.TopicPartition)
+	end, _ := p.cfg.Remote.RemoteEndOffset(p.cfg.TopicPartition)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	start = max(start, p.log.StartOffset())
+	end = max(end, start, p.mu.end)
+	if start == p.log.StartOffset() && end == p.mu.end {
+		return
+	}
+	// Raise the offsets from the highest to the lowest, because readers load them in the opposite order (P1).
+	p.log.attached.end.Store(int64(end))
+	p.mu.end = end
+	p.highWatermark.Store(max(p.highWatermark.Load(), int64(start)))
+	p.advanceWatermarksLocked(p.role.Load())
+	p.log.attached.start.Store(int64(start))
+	for i := range p.mu.sync.followers {
+		if f := &p.mu.sync.followers[i]; f.hasFetched {
+			f.start, f.end = start, end
+		}
+	}
+	p.wakeWaitersLocked()
+}
+
+// attachedHighWatermarkLocked returns how far an attached replica may serve. A follower's catalog may be ahead of its
+// leader's, which would refuse a consumer that had read further.
+func (p *Partition) attachedHighWatermarkLocked(r *role) cluster.Offset {
+	if r.leading {
+		return p.mu.end
+	}
+	return min(p.mu.end, p.mu.leaderMark)
+}
+
+// becomeAttachedLeader is becomeLeader for an attached replica. It reads no object and writes no marker.
+func (p *Partition) becomeAttachedLeader(elected *role) error {
+	p.followCatalog() // the catalog has all that an earlier leader has served
+	p.writeMu.Lock()
+	defer p.writeMu.Unlock()
+	if err := p.checkOnline(); err != nil || p.role.Load() != elected {
+		return err
+	}
+	l := elected.Leadership
+	l.Leader = p.cfg.Self
+	p.setRole(&role{Leadership: l, leading: true, firstEpoch: l.LeaderEpoch}, true)
+	return nil
+}
+
+// readAttached is Read for an attached replica. No log can diverge from it, and a follower has nothing to copy.
+func (p *Partition) readAttached(r *role, req ReadRequest) (ReadResult, error) {
+	if req.Offset > p.log.EndOffset() {
+		p.followCatalog() // RemoteAdvanced may be on its way
+	}
+	if req.Replica < 0 {
+		return p.readLocal(req)
+	}
+	_, err := p.recordFollowerFetch(r, req, 0)
+	return p.withWatermarks(req, p.bounds(), ReadResult{}), err
+}
+
+// adoptAttachedLeaderMark is AppendFetched for an attached replica.
+func (p *Partition) adoptAttachedLeaderMark(f Fetched) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if err := p.requireFollower(f.LeaderEpoch); err != nil {
+		return err
+	}
+	p.mu.leaderMark = f.HighWatermark
+	p.advanceWatermarksLocked(p.role.Load())
+	return nil
+}

@@ -1,0 +1,123 @@
+package controller
+
+import (
+	"maps"
+	"strconv"
+
+	"strandline/internal/cluster"
+	"strandline/metadata/catalog"
+	"strandline/metadata/command"
+	"strandline/metadata/config"
+	"strandline/metadata/image"
+	"strandline/metadata/request"
+)
+
+func (c *Controller) attachTopics(r request.AttachTopics) error {
+	if err := c.checkMayAttach(r); err != nil {
+		return err
+	}
+	var records []command.Record
+	if c.img.AttachedLocation() == "" {
+		records = image.AttachmentRecords(r.Location, r.Branch)
+	}
+	load, normalizedNames := c.newReplicaLoad(), map[string]string{}
+	for _, t := range r.Topics {
+		more, err := c.attachTopic(t, load, normalizedNames)
+		if err != nil {
+			return err
+		}
+		records = append(records, more...)
+	}
+	if err := c.requireMetadataLevel(image.AttachLevel, c.img.AttachUnsupportedReason()); err != nil {
+		return err
+	}
+	return c.proposeRecoveryHolds(records)
+}
+
+// checkMayAttach refuses a second source, and a cluster that has a tier of its own (A7).
+func (c *Controller) checkMayAttach(r request.AttachTopics) error {
+	switch location := c.img.AttachedLocation(); {
+	case r.Location == "":
+		return request.Refuse(request.ErrInvalidRequest, "The source's location id is missing.")
+	case location != "" && location != r.Location:
+		return request.Refuse(request.ErrInvalidRequest, "This cluster is attached to location %s, and cannot attach %s too.", location, r.Location)
+	case location != "" && r.Branch != c.img.IsBranch():
+		return request.Refuse(request.ErrInvalidRequest, "A cluster is attached either with --writable or without, and this one was attached the other way.")
+	}
+	for t := range c.img.Topics() {
+		if t.Tiered && !t.IsAttached() {
+			return request.Refuse(request.ErrInvalidRequest, "This cluster has tiered topics of its own, so it cannot attach.")
+		}
+	}
+	return nil
+}
+
+// attachTopic returns the records that create an attached topic offline, or add its missing partitions.
+func (c *Controller) attachTopic(t request.AttachedTopic, load *replicaLoad, normalizedNames map[string]string) ([]command.Record, error) {
+	mode := config.AttachMode(t.Mode)
+	restored := request.RestoredTopic{ID: t.ID, Name: t.Name, Partitions: t.Partitions, TieredByDefault: true}
+	old, exists := c.img.TopicByID(t.ID)
+	_, deleted, err := c.cfg.Catalog.Deleted(t.ID)
+	switch {
+	case err != nil:
+		return nil, err
+	case deleted:
+		return nil, request.Refuse(request.ErrUnknownTopicID, "Topic %s was deleted in this cluster, and is not attached again.", t.Name)
+	case !mode.ReadOnly() && mode != config.AttachBranch, t.Partitions <= 0, cluster.IsCoordinatorTopic(t.Name):
+		return nil, request.Refuse(request.ErrInvalidRequest, "Topic %s cannot be attached with %d partitions in mode %q.", t.Name, t.Partitions, mode)
+	case command.Size(command.TopicCreated{Configs: t.Configs}) > maxConfigValueBytes:
+		return nil, request.Refuse(request.ErrInvalidConfig, "The configs of topic %s are too large together.", t.Name)
+	case !exists:
+		restored.Configs = attachedTopicConfigs(t)
+	case old.AttachMode() != mode || old.AttachedAsOfMs() != t.AsOfMs:
+		return nil, request.Refuse(request.ErrTopicExists, "Topic %s is attached in another mode or as of another time.", old.Name)
+	case old.Hold == cluster.HoldOffline:
+		restored.Configs = old.Configs
+	case mode == config.AttachFollowed && int(t.Partitions) > len(old.Partitions):
+		return c.addPartitions(request.MorePartitions{Name: old.Name, Total: t.Partitions}, load)
+	default:
+		return nil, nil
+	}
+	return c.recoverTopic(request.RecoveredTopic{RestoredTopic: restored}, load, normalizedNames)
+}
+
+func attachedTopicConfigs(t request.AttachedTopic) map[string]string {
+	configs := map[string]string{}
+	maps.Copy(configs, t.Configs)
+	configs[config.AttachModeKey] = t.Mode
+	if t.AsOfMs != 0 {
+		configs[config.AttachAsOfKey] = strconv.FormatInt(t.AsOfMs, 10)
+	}
+	return configs
+}
+
+// checkAttachModeAllowsSegmentEvent keeps uploads out of attached topics (A2), and adopted objects out of other topics. Once
+// it is served, a frozen topic never changes (A6), and a branch only moves its log start offset.
+func checkAttachModeAllowsSegmentEvent(t *image.Topic, ev catalog.Event) error {
+	allowed := !t.IsAttached()
+	switch ev.(type) {
+	case catalog.AdoptedEvent:
+		allowed = t.AttachMode() == config.AttachFollowed || t.IsAttached() && t.Hold == cluster.HoldOffline
+	case catalog.LogStartEvent:
+		allowed = !t.AttachMode().ReadOnly()
+	}
+	if !allowed {
+		return request.Refuse(request.ErrInvalidRequest, "topic %s has %s=%q, which rules this change of its segments out", t.Name, config.AttachModeKey, t.AttachMode())
+	}
+	return nil
+}
+
+// checkAttachConfigChanges refuses a client's changes to the keys that an attachment sets, and to an attached topic's tier.
+func checkAttachConfigChanges(t *image.Topic, changes []command.ConfigChange) error {
+	for _, change := range changes {
+		switch key := change.Key; {
+		case t.AttachMode().ReadOnly() && (config.IsAttachStateKey(key) || config.IsMirroredKey(key)):
+			return request.Refuse(request.ErrPolicyViolation, "%s cannot be changed. %v", key, t.CheckWritable())
+		case config.IsAttachStateKey(key):
+			return request.Refuse(request.ErrInvalidConfig, "Only `strandline tier attach` sets %s.", key)
+		case t.IsAttached() && (key == image.RemoteStorageEnableKey || key == config.WritePathKey || key == "remote.log.delete.on.disable"):
+			return request.Refuse(request.ErrInvalidConfig, "%s cannot be changed, because topic %s is served from %s.", key, t.Name, config.AttachURLKey)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,99 @@
+package controller
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/internal/cluster"
+	"strandline/metadata/config"
+	"strandline/metadata/image"
+	"strandline/metadata/request"
+)
+
+func attachT(mode config.AttachMode, asOfMs int64) request.AttachTopics {
+	return request.AttachTopics{Location: "source", Topics: []request.AttachedTopic{
+		{ID: cluster.TopicID{7}, Name: "t", Partitions: 1, Mode: string(mode), AsOfMs: asOfMs, Configs: map[string]string{policyKey: "delete"}},
+	}}
+}
+
+// adoption returns the request that makes partition 0 of "t" list the given offsets in one more object.
+func (f *fleet) adoption(generation int64, base, end cluster.Offset) request.AdoptObjects {
+	return request.AdoptObjects{
+		Partition: f.tp(), LeaderEpoch: f.part().LeaderEpoch, Generation: generation, RemoteEnd: end,
+		Segments: []request.RestoredSegment{{
+			SegmentSpan: request.SegmentSpan{ID: cluster.SegmentID(cluster.NewUUID()), Base: base, End: end, Location: "source", Key: "k"},
+			Object:      request.ObjectSummary{ObjectBytes: 1, SegmentBytes: 1, IndexPosition: 1},
+		}},
+	}
+}
+
+// attachedFleet serves the offsets [0, 10) of the attached topic "t".
+func attachedFleet(t *testing.T, mode config.AttachMode, asOfMs int64) *fleet {
+	f := newFleet(t, 3)
+	f.must(attachT(mode, asOfMs))
+	require.Equal(t, cluster.NoBroker, f.part().Leader)
+	require.ErrorIs(t, f.ask(f.adoption(0, 0, 10)), request.ErrInvalidRequest, "the leader epoch must exceed the batches'")
+	f.must(request.RaiseCounters{LeaderEpochs: map[cluster.TopicPartition]cluster.LeaderEpoch{f.tp(): 1000}})
+	f.must(f.adoption(0, 0, 10))
+	f.must(request.EaseHolds{Topics: []cluster.TopicID{f.tp().Topic}, To: cluster.NoHold})
+	require.NotEqual(t, cluster.NoBroker, f.part().Leader)
+	return f
+}
+
+func TestAnAttachmentWaitsForEveryNode(t *testing.T) {
+	f := newFleet(t, 2)
+	f.must(request.RegisterNode{Node: request.Node{ID: 7, Version: "0.6", MaxLevel: image.RepairLevel}})
+	before := f.index
+	require.ErrorContains(t, f.ask(attachT(config.AttachFollowed, 0)), "Attached topics need level 7 of strandline.version on every node: upgrade node 7 (version 0.6) to 0.7")
+	require.Equal(t, before, f.index, "a refusal writes nothing")
+	f.must(request.UnregisterBroker{Broker: 7})
+	f.must(attachT(config.AttachFollowed, 0))
+	require.Equal(t, image.AttachLevel, f.img.Level())
+	require.Equal(t, "source", f.img.AttachedLocation())
+}
+
+func TestAClusterHasOneSourceAndNoTierOfItsOwn(t *testing.T) {
+	f := attachedFleet(t, config.AttachFollowed, 0)
+	other := attachT(config.AttachFollowed, 0)
+	other.Location = "other"
+	require.ErrorContains(t, f.ask(other), "attached to location source")
+	require.ErrorIs(t, f.ask(attachT(config.AttachFrozen, 5)), request.ErrTopicExists)
+
+	owner := newFleet(t, 1)
+	owner.must(request.CreateTopics{Topics: []request.NewTopic{{Name: "own", Partitions: 1, Replication: 1, Configs: map[string]string{image.RemoteStorageEnableKey: "true"}}}})
+	require.ErrorContains(t, owner.ask(attachT(config.AttachFollowed, 0)), "tiered topics of its own")
+}
+
+func TestAFollowedListChangesOnlyFromItsLastGeneration(t *testing.T) {
+	f := attachedFleet(t, config.AttachFollowed, 0)
+	epoch := f.part().LeaderEpoch
+	require.ErrorIs(t, f.ask(f.adoption(0, 10, 20)), request.ErrInvalidSegmentState)
+	require.ErrorIs(t, f.ask(f.adoption(1, 11, 20)), request.ErrSegmentNotContiguous)
+	require.ErrorIs(t, f.ask(f.adoption(1, 5, 20)), request.ErrSegmentNotContiguous)
+	require.ErrorIs(t, f.ask(f.adoption(1, 0, 9)), request.ErrOffsetOutOfRange)
+	f.must(f.adoption(1, 0, 20))
+	sum := f.summary()
+	require.Equal(t, []int64{20, 1, 0}, []int64{int64(sum.RemoteEnd), sum.LiveCount, sum.DeadCount})
+	require.Equal(t, epoch, f.part().LeaderEpoch)
+
+	grown := attachT(config.AttachFollowed, 0)
+	grown.Topics[0].Partitions = 2
+	f.must(grown)
+	require.Equal(t, cluster.NoHold, f.topic("t").Hold)
+	require.NotEqual(t, cluster.NoBroker, f.topic("t").Partitions[1].Leader)
+}
+
+func TestAFrozenTopicNeverChanges(t *testing.T) {
+	f := attachedFleet(t, config.AttachFrozen, 5)
+	require.ErrorIs(t, f.ask(f.adoption(1, 10, 20)), request.ErrInvalidRequest)
+	require.ErrorIs(t, f.ask(request.AdvanceLogStart{Partition: f.tp(), LeaderEpoch: f.part().LeaderEpoch, Offset: 5}), request.ErrInvalidRequest)
+	require.ErrorIs(t, f.ask(request.CreatePartitions{Topics: []request.MorePartitions{{Name: "t", Total: 2}}}), request.ErrPolicyViolation)
+	for key, want := range map[string]error{
+		"retention.ms": request.ErrPolicyViolation, config.AttachModeKey: request.ErrPolicyViolation, image.RemoteStorageEnableKey: request.ErrInvalidConfig,
+	} {
+		require.ErrorIs(t, f.ask(request.AlterConfigs{Resources: []request.AlterConfig{{Kind: request.TopicResource, Name: "t", Ops: []request.ConfigOp{{Key: key, Value: "1"}}}}}), want, key)
+	}
+	require.ErrorIs(t, f.ask(request.CreateTopics{Topics: []request.NewTopic{{Name: "u", Partitions: 1, Replication: 1, Configs: map[string]string{config.AttachModeKey: "frozen"}}}}),
+		request.ErrInvalidConfig)
+}
