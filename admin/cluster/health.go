@@ -131,6 +131,11 @@ func nodeProblem(n report.Node) *HealthProblem {
 		return &HealthProblem{Cause: fmt.Sprintf("node %d is %s", n.ID, n.State), Remedy: stateRemedies[n.State]}
 	case n.VoteLost:
 		return &HealthProblem{Cause: fmt.Sprintf("node %d cannot vote yet", n.ID), Remedy: "Its disk is new or not open. Wait until it has caught up. If this lasts, read its log."}
+	case n.AttachedWaiting > 0:
+		return &HealthProblem{
+			Cause:  fmt.Sprintf("node %d has %s that cannot follow the source", n.ID, output.Pluralize(int64(n.AttachedWaiting), "attached partition")),
+			Remedy: "`strandline tier status` says why.",
+		}
 	case n.Unopened:
 		return &HealthProblem{
 			Cause:  fmt.Sprintf("node %d cannot open replicas that it should lead", n.ID),

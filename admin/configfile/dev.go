@@ -71,6 +71,9 @@ func (d Dev) defaults(set map[string]Property) map[string]string {
 		"log.remote.storage.compacted.enable": "true",
 		"log.remote.copy.max.lag.ms":          "-1", // waives the backup, and so the advice about it
 	}
+	if set[config.AttachURLKey].Value != "" {
+		delete(defaults, storeKey) // an attached node has no tier of its own
+	}
 	maps.Copy(defaults, listenerDefaults(set, host))
 	return defaults
 }

@@ -85,6 +85,8 @@ type Node struct {
 	Unopened bool `json:"unopened,omitempty"`
 	// BadObjects counts the damaged and missing objects known to this broker. The counts of different brokers may overlap.
 	BadObjects int `json:"badObjects,omitempty"`
+	// AttachedWaiting counts the followed partitions that the node leads and that cannot follow their source.
+	AttachedWaiting int `json:"attachedWaiting,omitempty"`
 	// BundleDeletionFails says that the broker keeps failing to delete expired bundles (objects of write.path=bucket topics).
 	BundleDeletionFails bool `json:"bundleDeletionFails,omitempty"`
 	// Drain is Draining or Drained for a node that `cluster drain` was asked to empty.

@@ -19,6 +19,9 @@ const (
 // RecoveryPlanPath is the status path for the progress of a dry run of `tier recover`. Kafka listeners serve it.
 const RecoveryPlanPath = "/tier/recovery-plan"
 
+// AttachPlanPath is the same for `tier attach`.
+const AttachPlanPath = "/tier/attach-plan"
+
 // SchemasPath is the path prefix that tunnels a JSON-encoded schema registry request through a Kafka listener. The StatusResponse
 // holds the registry's response, or has status 501 if the broker runs no registry.
 const SchemasPath = "/schemas?"
@@ -80,4 +83,6 @@ type ProbeResult struct {
 	BadObjects int                `json:"badObjects,omitempty"` // damaged and missing objects that the broker knows of
 
 	BundleDeletionFails bool `json:"bundleDeletionFails,omitempty"` // the broker keeps failing to delete expired bundles
+	// AttachedWaiting is as in Node.
+	AttachedWaiting int `json:"attachedWaiting,omitempty"`
 }

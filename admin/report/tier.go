@@ -56,6 +56,10 @@ type Store struct {
 	LastError string   `json:"lastError"`
 	Checksum  string   `json:"checksum,omitempty"`
 	Warnings  []string `json:"warnings,omitempty"`
+	// Attached says that the store is another cluster's, under remote.attach.url.
+	Attached bool `json:"attached,omitempty"`
+	// RecoveryWindowMs is remote.recovery.window.ms. It is absent for an attached store.
+	RecoveryWindowMs *int64 `json:"recoveryWindowMs,omitempty"`
 }
 
 // Cache is the size of the cache of remote reads.
@@ -88,6 +92,21 @@ type TierPartition struct {
 
 	OpenTransaction *OpenTransaction `json:"openTransaction,omitempty"`
 	TierCompaction  *TierCompaction  `json:"tierCompaction,omitempty"`
+	Attachment      *Attachment      `json:"attachment,omitempty"`
+}
+
+// Attachment describes a partition that is served from another cluster's object store, its source.
+type Attachment struct {
+	Mode config.AttachMode `json:"mode"`
+	// AsOfMs is the time of --as-of, or 0.
+	AsOfMs int64 `json:"asOfMs,omitempty"`
+	// NewestMs is the highest timestamp of the source's records that were attached, or -1 if there are none.
+	NewestMs int64 `json:"newestMs"`
+	// LagSeconds is the time since a followed partition was last known to list the source's newest manifest. It is absent in
+	// the other modes, and before the leader's first look.
+	LagSeconds *float64 `json:"lagSeconds,omitempty"`
+	// Waiting says why the partition does not follow its source, or is not served yet.
+	Waiting string `json:"waiting,omitempty"`
 }
 
 // TierSegment is one line of `tier ls`.

@@ -125,7 +125,8 @@ var table = map[string][]string{
 	"tiering/outage":        {"tiering/location", "tiering/objstore"},
 	"tiering/move":          archive,
 	"tiering/storecheck":    {"tiering/objstore"},
-	"tiering/recovery":      append([]string{"broker/storage/logdir", "broker/group", "metadata/moves", "internal/peer", "tiering/backup"}, archive...),
+	"tiering/recovery":      append([]string{"broker/storage/logdir", "broker/group", "metadata/command", "metadata/moves", "internal/peer", "tiering/backup"}, archive...),
+	"tiering/attach":        append([]string{"tiering/backup", "tiering/recovery"}, archive...),
 	"tiering/location":      {"internal/ratelimit", "internal/disk", "internal/peer", "metadata/image", "metadata/catalog", "metadata/watch", "metadata/request", "tiering/manifest", "tiering/objstore"},
 	"tiering/sweep":         append([]string{"tiering/backup"}, archive...),
 
@@ -155,7 +156,7 @@ var table = map[string][]string{
 		"broker/storage/keyindex", "broker/lifecycle", "broker/storage/logdir", "broker/partition", "broker/storage/recordbatch", "broker/replicas",
 		"broker/queuecoord", "broker/security/nodeauth", "broker/replication", "broker/replicaquota", "broker/security/sasl", "broker/server", "broker/txncoord", "broker/txn", "broker/txnroute", "broker/wire",
 		"tiering/archive", "tiering/backup", "tiering/billing", "tiering/bundlestore", "tiering/compaction", "tiering/location", "tiering/objstore",
-		"tiering/outage", "tiering/rangecache", "tiering/recovery", "tiering/remotelog", "tiering/repair", "tiering/segmentobject", "tiering/sweep", "tiering/verify",
+		"tiering/attach", "tiering/outage", "tiering/rangecache", "tiering/recovery", "tiering/remotelog", "tiering/repair", "tiering/segmentobject", "tiering/sweep", "tiering/verify",
 	},
 
 	"admin/acl":     {"admin/client"},
@@ -189,7 +190,7 @@ var table = map[string][]string{
 		"metadata/catalog", "internal/cluster", "metadata/config", "internal/disk", "metadata/image", "internal/peer",
 		"metadata/moves", "metadata/placement",
 		"metadata/request", "internal/ratelimit", "metadata/watch", "tiering/archive", "tiering/billing", "tiering/compaction",
-		"tiering/backup", "tiering/location", "tiering/manifest", "tiering/objstore", "tiering/rangecache", "tiering/remotelog", "tiering/sweep", "tiering/verify",
+		"tiering/attach", "tiering/backup", "tiering/location", "tiering/manifest", "tiering/objstore", "tiering/rangecache", "tiering/remotelog", "tiering/sweep", "tiering/verify",
 	},
 	"server/status/metrics": {
 		"broker/mirror", "broker/group",

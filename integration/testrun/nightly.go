@@ -37,6 +37,8 @@ var nightlyTests = table{
 		// The gate has one S3 server, MinIO.
 		"TestOnSeaweedFS", "TestOnVersity", "TestOnGarage",
 	},
+	// Minutes with a Java consumer. The gate has franz-go consumers cross a few steps.
+	"integration/recovery": {"TestEveryClientCrosses300Steps"},
 	// Comparisons with a running Apache Kafka.
 	"integration/compaction": {"TestLeavesWhatApacheKafkaLeaves"},
 	"integration/migration":  {"TestMigrationProcedure", "TestMirrorOfKafkaWithZooKeeper"},

@@ -38,6 +38,8 @@ type Config struct {
 	Replica  func(cluster.TopicPartition) (*partition.Partition, error)
 	// HasStore reports whether the cluster uses a store. It fails unless the store is known to be this cluster's.
 	HasStore func(context.Context) (bool, error)
+	// Attached is set if the cluster takes its schemas from another cluster's object store. Only a branch then takes changes.
+	Attached bool
 	// Stored returns the end offset of the uploaded records.
 	Stored func(cluster.TopicPartition) cluster.Offset
 	// Upload starts uploading all records to the object store. It returns the reason that uploads are held up, or "".
@@ -138,6 +140,10 @@ func (r *Registry) runQuery(ctx context.Context, query func(*registry.State) err
 
 // Change has the leader decide a change, and returns once it is committed.
 func (r *Registry) Change(ctx context.Context, c registry.Change) (out registry.Outcome, _ error) {
+	if r.cfg.Attached && !r.cfg.Image().IsBranch() {
+		return out, registry.Errorf(registry.CodeNotPermitted,
+			"The registry is read-only, because this cluster is attached to another's object store; change schemas at the source, or run `strandline tier attach --writable` on a new cluster")
+	}
 	err := retry(ctx, requestTimeout, func(ctx context.Context) error {
 		at, exists, err := r.findLeader(ctx)
 		if err == nil && !exists {

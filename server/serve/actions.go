@@ -19,8 +19,9 @@ func (n *Node) runAction(ctx context.Context, caller authorizer.Rights, path str
 	actions := status.MirrorActions(n.mirrors, caller, body)
 	maps.Copy(actions, map[string]status.Action{
 		report.LogLevelPath:  n.status.LogLevels,
-		backup.FlushPath:     n.flushes.Flush,
+		backup.FlushPath:     n.flush,
 		recovery.RecoverPath: n.recoveries.Recover,
+		recovery.AttachPath:  n.recoveries.Attach,
 		recovery.ResumePath:  n.recoveries.Resume,
 
 		report.RebalancePath:       n.status.Rebalance,

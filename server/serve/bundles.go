@@ -30,6 +30,9 @@ func (n *Node) openBucketWriteStore(context.Context) error {
 // startBundleDeletion starts deleting the expired objects of write.path=bucket topics. At shutdown, deletion stops before the
 // cluster's ownership of the object store is released.
 func (n *Node) startBundleDeletion(context.Context) error {
+	if n.attached() {
+		return nil
+	}
 	stop := n.bundles.StartDeleter(bundlestore.DeleterConfig{
 		Claim: n.ownership, Confirm: n.location.ConfirmSweep,
 		Recovering:  func() bool { return n.guard.Problem() != nil || n.meta.Image().RecoveryPending() },

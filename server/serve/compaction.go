@@ -41,6 +41,9 @@ func (n *Node) startCompactor(context.Context) error {
 		IndexRoom: n.replicas.Compaction.HasIndexSpace, OnBusy: background.SetCompacting, Hook: n.cfg.Hook, Logger: n.cfg.Logger, Now: n.cfg.Now,
 	})
 	n.registry.MustRegister(metrics.TierCompaction(n.compactor))
+	if n.attached() {
+		return nil
+	}
 	n.compactor.Start()
 	n.onClose("compaction of objects", func(context.Context) error { return n.compactor.Close() })
 	return nil

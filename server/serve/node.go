@@ -53,6 +53,7 @@ import (
 	"strandline/server/status"
 	"strandline/server/status/metrics"
 	"strandline/tiering/archive"
+	"strandline/tiering/attach"
 	"strandline/tiering/backup"
 	"strandline/tiering/billing"
 	"strandline/tiering/bundlestore"
@@ -134,6 +135,7 @@ type Node struct {
 	location        *location.Gate
 	ownership       *location.Ownership
 	remote          *remotelog.Log
+	follower        *attach.Follower // nil without remote.attach.url
 	repairs         *repair.Repairer
 	bundles         *bundlestore.Store
 	replicas        *replicas.Manager
@@ -277,6 +279,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		n.startBundleDeletion,
 		n.startCompactor,
 		n.startRecoveryService,
+		n.startFollower,
 		n.startBackup,
 		func(ctx context.Context) error { return n.startSchemaRegistry(ctx, restored) },
 		n.startMirrors,

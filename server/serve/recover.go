@@ -8,7 +8,7 @@ import (
 	"strandline/tiering/recovery"
 )
 
-// startRecoveryService prepares `tier recover` and `tier resume`.
+// startRecoveryService prepares `tier recover`, `tier resume` and `tier attach`.
 func (n *Node) startRecoveryService(context.Context) error {
 	coordinators := recovery.Coordinators{
 		Self: cluster.BrokerID(n.cfg.Broker.NodeID), Image: n.meta.Image, CatchUp: n.catchUpCatalog, Mesh: n.mesh,
@@ -18,7 +18,7 @@ func (n *Node) startRecoveryService(context.Context) error {
 	n.recoveries = recovery.NewService(recovery.ServiceConfig{
 		Broker: n.cfg.Broker, Store: n.store, Ownership: n.ownership, Metadata: n.meta, CatchUp: n.catchUpCatalog,
 		RestoreOffsets: coordinators.RestoreOffsets, Hook: n.cfg.Hook, Logger: n.cfg.Logger, Now: n.cfg.Now, ReplicaLimit: n.descriptors.ReplicaLimit,
-		RestoreQueues: coordinators.RestoreQueues,
+		RestoreQueues: coordinators.RestoreQueues, StoresDiffer: n.location.Problem,
 		SaveRecovered: func(ctx context.Context) error { return n.flushes.SaveRecovered(ctx) },
 	})
 	n.onClose("recovery", func(context.Context) error {

@@ -26,9 +26,14 @@ func (n *Node) detectStaleMetadata(context.Context) (err error) {
 
 // reconcileStore makes sure that metadata, logs and object store belong together.
 func (n *Node) reconcileStore(ctx context.Context) error {
+	if err := n.location.CheckAttachment(ctx); err != nil {
+		return &ExitError{Code: ExitDirectory, Err: err}
+	}
 	files := n.storeFiles()
 	repaired, err := n.recovery.Run(ctx, n.store, recovery.Options{AcceptLoss: files.AcceptsLoss(), Rescan: files.ClaimRecordRemoved()})
-	if errors.Is(err, recovery.ErrIncomplete) {
+	if errors.Is(err, recovery.ErrIncomplete) && n.attached() {
+		return &ExitError{Code: ExitDirectory, Err: err}
+	} else if errors.Is(err, recovery.ErrIncomplete) {
 		return &ExitError{Code: ExitDirectory, Err: files.WithAcceptLossHint(err)}
 	}
 	if err == nil && repaired {

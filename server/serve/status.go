@@ -24,6 +24,7 @@ func (n *Node) attachBrokerToStatusReporter(context.Context) error {
 		Lifecycle: n.lifecycle, Store: n.store.Location(), Meter: &n.meter, Cache: n.cache, Remote: n.remote,
 		Archiver: n.archiver, Sweeper: n.sweeper, Compactor: n.compactor, CopyLimit: &n.tierLimits.copy,
 		Withheld: n.guard.Problem, Gate: n.location, Ownership: n.ownership, PlanRecovery: n.recoveries.Plan, Quotas: n.quotas,
+		Follower: n.follower, PlanAttachment: n.recoveries.PlanAttachment,
 		Verifier: n.newVerifier(), Backup: n.backup, Groups: n.groups, Queues: n.queues, Mirrors: n.mirrors,
 		Bundles: n.bundles, Zones: &billing.ZoneMeter{Traffic: n.traffic, Direct: n.forwarder.StoreBypassBytesByCause},
 		CoordinatorsReady: func() (bool, []string) {

@@ -32,6 +32,8 @@ func (n *Node) openStore(ctx context.Context) error {
 			return &ExitError{Code: ExitConfig, Err: err}
 		}
 		n.store = store
+	} else if s.Attached {
+		n.store = objstore.ReadOnly(n.store)
 	}
 	n.onClose("object store", func(context.Context) error { return n.store.Close() })
 	n.location = location.New(location.Config{
@@ -58,9 +60,11 @@ func (n *Node) startTier(ctx context.Context) error {
 		n.location.Close()
 		return nil
 	})
+	n.follower = n.newFollower()
 	n.remote = remotelog.New(remotelog.Config{
 		Store: n.store, Catalog: n.Catalog(), Submitter: n.meta, Cache: n.cache, ChunkBytes: b.Cache.ChunkBytes,
 		Location: n.ownership.Location, Clustered: n.clustered, CatchUp: n.catchUpCatalog, Logger: n.cfg.Logger, Topic: n.topic,
+		Refresh: n.refreshObjects,
 	})
 	cancel := n.meta.Catalog().SubscribeCatalog(func(tp cluster.TopicPartition) {
 		if _, exists := n.meta.Image().TopicByID(tp.Topic); !exists {

@@ -14,8 +14,6 @@ import (
 // startArchive starts uploading segments to the object store and deleting expired ones.
 func (n *Node) startArchive(context.Context) error {
 	b := n.cfg.Broker
-	n.ownership.Start()
-	n.onClose("claim to the object store", n.ownership.Close) // released after the components that use the store have closed
 	n.archiver = archive.New(archive.Config{
 		Store: n.store, Ownership: n.ownership, Submitter: n.meta, Catalog: n.Catalog(), Limit: &n.tierLimits.copy,
 		Replicas: replicaIteratorAs(n, func(p *partition.Partition) archive.Replica { return p }),
@@ -29,9 +27,7 @@ func (n *Node) startArchive(context.Context) error {
 	})
 	n.registry.MustRegister(n.archiver.Collectors()...)
 	n.registry.MustRegister(metrics.TierThrottleCollectors(&n.tierLimits.fetch, &n.tierLimits.copy)...)
-	n.archiver.Start()
-	n.runningArchiver.Store(n.archiver)
-	n.onClose("archive", func(context.Context) error { return n.archiver.Close() })
+
 	n.sweeper = sweep.New(sweep.Config{
 		Store: n.store, Ownership: n.ownership, Submitter: n.meta, Catalog: n.Catalog(),
 		Replica: replicaLookupAs(n, func(p *partition.Partition) sweep.Replica { return p }), Due: n.newReplicaWorkQueue,
@@ -41,6 +37,14 @@ func (n *Node) startArchive(context.Context) error {
 		ReportBadObject: n.remote.ReportBadObject, RecoveryWindow: b.TierRecoveryWindow, Logger: n.cfg.Logger, Now: n.cfg.Now,
 	})
 	n.registry.MustRegister(n.sweeper.Collectors()...)
+	if n.attached() {
+		return nil
+	}
+	n.ownership.Start()
+	n.onClose("claim to the object store", n.ownership.Close) // released after the components that use the store have closed
+	n.archiver.Start()
+	n.runningArchiver.Store(n.archiver)
+	n.onClose("archive", func(context.Context) error { return n.archiver.Close() })
 	n.sweeper.Start()
 	n.onClose("sweep", func(context.Context) error { return n.sweeper.Close() })
 	return nil

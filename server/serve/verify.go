@@ -18,6 +18,9 @@ func (n *Node) newVerifier() *verify.Service {
 		v.Close()
 		return nil
 	})
+	if n.attached() {
+		return v
+	}
 	n.repairs.Start(n.sweeper, v)
 	n.onClose("repairs", n.repairs.Close)
 	return v

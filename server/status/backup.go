@@ -11,6 +11,9 @@ import (
 
 // backupStatus sums up the data that is not yet backed up in the object store.
 func (r *Reporter) backupStatus(q Query, rows []report.TierPartition, answers map[cluster.BrokerID]report.Tier) *report.Backup {
+	if r.Broker.Store.Attached || q.img.AttachedLocation() != "" {
+		return nil // nothing is backed up
+	}
 	b := &report.Backup{NotCovered: []report.UncoveredTopic{}, Waived: r.Broker.Static["log.remote.copy.max.lag.ms"] == "-1"}
 	for _, row := range rows {
 		b.UnsavedRecords, b.UnsavedSeconds = b.UnsavedRecords+row.UnsavedRecords, max(b.UnsavedSeconds, row.UnsavedSeconds)

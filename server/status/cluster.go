@@ -178,6 +178,7 @@ func (r *Reporter) probeNode(ctx context.Context, q Query, node *report.Node, of
 	node.Answers = err == nil
 	node.Full = answer.Full
 	node.BadObjects = answer.BadObjects
+	node.AttachedWaiting = answer.AttachedWaiting
 	node.Unopened = answer.Unopened
 	note := func(code finding.Code, text string) { node.Findings = append(node.Findings, findingsOf(code, text)...) }
 	if node.VoteLost = node.Voter && node.Answers && answer.Directory != node.Directory; node.VoteLost {
@@ -263,6 +264,9 @@ func (r *Reporter) answerProbe(ctx context.Context, probe report.ProbeRequest) r
 		answer.StoreError = store.LastError
 	}
 	answer.Unreached, answer.BadObjects = r.Parts.Lifecycle.UnreachableBrokers(ctx), r.countUnrepairableObjects()
+	if r.Parts.Follower != nil {
+		answer.AttachedWaiting = r.Parts.Follower.Waiting()
+	}
 	answer.BundleDeletionFails = r.Parts.Bundles.DeletionError() != nil
 	if !answer.Hung {
 		_, unopened, starved := r.Replicas.Servable()

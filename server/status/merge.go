@@ -69,9 +69,11 @@ func (r *Reporter) Tier(ctx context.Context, q Query) (report.Tier, error) {
 
 // tierStatusFromCatalog describes a partition from the catalog of remote segments alone, without asking a replica.
 func (r *Reporter) tierStatusFromCatalog(t *image.Topic, index int32) report.TierPartition {
-	s, _ := r.Meta.Catalog().Summary(cluster.TopicPartition{Topic: t.ID, Partition: index})
+	tp := cluster.TopicPartition{Topic: t.ID, Partition: index}
+	s, _ := r.Meta.Catalog().Summary(tp)
 	return report.TierPartition{
-		Topic: t.Name, Partition: index, ReportedBy: cluster.NoBroker, LocalStartOffset: -1, LogEndOffset: -1,
+		Attachment: r.describeAttachment(t, tp, r.Now()),
+		Topic:      t.Name, Partition: index, ReportedBy: cluster.NoBroker, LocalStartOffset: -1, LogEndOffset: -1,
 		LogStartOffset: s.LogStart, RemoteEndOffset: s.RemoteEnd, RemoteBytes: s.LiveBytes, RemoteSegments: s.LiveCount,
 	}
 }
@@ -253,6 +255,9 @@ func (r *Reporter) localBytesByTopic(topic cluster.TopicID) map[string]int64 {
 // deletedTopics returns the ids of the deleted topics that still have objects.
 func (r *Reporter) deletedTopics() []string {
 	ids := []string{}
+	if r.Meta.Image().AttachedLocation() != "" {
+		return ids // their objects are the source's
+	}
 	for _, d := range r.Meta.Catalog().DeletedTopics() {
 		ids = append(ids, d.Topic.String())
 	}

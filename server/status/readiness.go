@@ -87,9 +87,9 @@ func (r *Reporter) tierState() string {
 		return tierOff
 	case p.Gate.Problem() != nil, p.Ownership.RenewalFailure() != nil, p.Withheld() != nil:
 		return tierDegraded
-	case p.Archiver.Store().OK:
+	case r.ownStoreStatus().OK:
 		return tierOK
-	case p.Archiver.Store().LastError != "":
+	case r.ownStoreStatus().LastError != "":
 		return tierDegraded
 	}
 	return tierStarting
@@ -97,7 +97,7 @@ func (r *Reporter) tierState() string {
 
 // storeStatus returns the object store's health, including whether the brokers use the same store.
 func (r *Reporter) storeStatus() archive.StoreStatus {
-	s := r.Parts.Archiver.Store()
+	s := r.ownStoreStatus()
 	switch problem := r.Parts.Gate.Problem(); {
 	case problem == nil:
 	case r.Parts.Gate.InUse():

@@ -74,6 +74,10 @@ func redactTier(f finding.Filter, t report.Tier) report.Tier {
 	t.Damage = editedCopy(t.Damage, func(d *report.DamagedObjects) { d.Error = f.RedactText(codeBadObject, d.Error) })
 	t.Partitions = editedCopy(t.Partitions, func(p *report.TierPartition) {
 		p.LastError, p.TierCompaction = f.RedactText("tiering-error", p.LastError), redactCompaction(f, p.TierCompaction)
+		if p.Attachment != nil {
+			p.Attachment = new(*p.Attachment)
+			p.Attachment.Waiting = f.RedactText("attached-topic-waits", p.Attachment.Waiting)
+		}
 	})
 	return t
 }

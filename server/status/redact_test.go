@@ -58,7 +58,7 @@ func requireHidden[T any](t *testing.T, hide func(finding.Filter, T) T, fixed st
 // no free text, or are set or filtered when the answers are merged.
 func TestNoFreeTextReachesACallerWithHiddenTopics(t *testing.T) {
 	const compaction = " Activity During Object"
-	const tier = "Code URL Checksum Topic Key NextUpload Deleting Brokers Unanswered Usage Cost ZoneUsage Zones" + compaction
+	const tier = "Code URL Checksum Topic Key NextUpload Deleting Brokers Unanswered Usage Cost ZoneUsage Zones Mode" + compaction
 	requireHidden(t, redactProbeResult, "Directory Code")
 	requireHidden(t, redactProbeResult, "Directory Findings") // an older release
 	requireHidden(t, redactTier, tier)

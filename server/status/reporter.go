@@ -24,6 +24,7 @@ import (
 	"strandline/metadata/request"
 	"strandline/metadata/watch"
 	"strandline/tiering/archive"
+	"strandline/tiering/attach"
 	"strandline/tiering/backup"
 	"strandline/tiering/billing"
 	"strandline/tiering/bundlestore"
@@ -80,26 +81,27 @@ type Reporter struct {
 
 // BrokerParts holds the broker components that a Reporter queries. They are accessed only while the broker is serving.
 type BrokerParts struct {
-	PlanRecovery func(context.Context, url.Values) (any, error)
-	Lifecycle    *lifecycle.Lifecycle
-	Store        objstore.Location
-	Gate         *location.Gate
-	Ownership    *location.Ownership
-	Meter        *billing.Meter
-	Zones        *billing.ZoneMeter
-	Bundles      *bundlestore.Store
-	Cache        *rangecache.Cache
-	Remote       *remotelog.Log
-	Archiver     *archive.Archiver
-	Backup       *backup.Writer
-	Sweeper      *sweep.Sweeper
-	Verifier     *verify.Service
-	Compactor    *tiercompaction.Compactor
-	CopyLimit    *ratelimit.Limiter
-	Quotas       *quota.Quotas
-	Groups       *groupcoord.Groups
-	Queues       *queuecoord.Queues
-	Mirrors      *mirrorcoord.Coordinator
+	PlanRecovery, PlanAttachment func(context.Context, url.Values) (any, error)
+	Lifecycle                    *lifecycle.Lifecycle
+	Store                        objstore.Location
+	Gate                         *location.Gate
+	Ownership                    *location.Ownership
+	Meter                        *billing.Meter
+	Zones                        *billing.ZoneMeter
+	Bundles                      *bundlestore.Store
+	Cache                        *rangecache.Cache
+	Remote                       *remotelog.Log
+	Follower                     *attach.Follower // nil without remote.attach.url
+	Archiver                     *archive.Archiver
+	Backup                       *backup.Writer
+	Sweeper                      *sweep.Sweeper
+	Verifier                     *verify.Service
+	Compactor                    *tiercompaction.Compactor
+	CopyLimit                    *ratelimit.Limiter
+	Quotas                       *quota.Quotas
+	Groups                       *groupcoord.Groups
+	Queues                       *queuecoord.Queues
+	Mirrors                      *mirrorcoord.Coordinator
 
 	// Withheld says why some partitions take no writes after a restore, or returns nil.
 	Withheld func() error

@@ -27,6 +27,7 @@ var endpointRights = map[string]access.Operation{
 	report.ClusterPath:       access.Describe,
 	report.MirrorsPath:       access.Describe,
 	report.RecoveryPlanPath:  access.Describe,
+	report.AttachPlanPath:    access.Describe,
 	report.ExplainPath:       access.Describe, // the same permission as DescribeAcls
 	report.MissingRightsPath: access.Describe,
 	report.ClientsPath:       access.DescribeConfigs, // the same permission as DescribeClientQuotas
@@ -45,6 +46,7 @@ const noPermissionRequired = access.AnyOperation
 // kafkaOnlyEndpoints are the status paths whose responses depend on the caller's rights.
 var kafkaOnlyEndpoints = map[string]responseBuilder{
 	report.RecoveryPlanPath:  jsonBuilder((*Reporter).recoveryPlan),
+	report.AttachPlanPath:    jsonBuilder((*Reporter).attachPlan),
 	report.WhoamiPath:        jsonBuilder((*Reporter).whoami),
 	report.QueuesPath:        jsonBuilder((*Reporter).describeShareGroups),
 	report.TraitsPath:        jsonBuilder((*Reporter).traits),

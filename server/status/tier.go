@@ -23,9 +23,12 @@ const codeDeletionFails finding.Code = "deletion-fails"
 func (r *Reporter) localTierStatus(topic cluster.TopicID) report.Tier {
 	status := report.Tier{Partitions: []report.TierPartition{}, Deleting: r.deletedTopics(), Usage: r.StoreUsage(), ZoneUsage: r.crossZoneUsage()}
 	store := r.storeStatus()
-	status.Store = report.Store{OK: store.OK, URL: r.Broker.Store.URL, LastError: store.LastError}
-	status.Store.Checksum, status.Store.Warnings = store.Checksum, slices.Concat(store.Warnings, r.Parts.Sweeper.Warnings())
-	if warning := backup.CredentialsWarning(r.Meta.Image(), *r.Broker); warning != "" {
+	status.Store = report.Store{OK: store.OK, URL: r.Broker.Store.URL, Attached: r.Broker.Store.Attached, LastError: store.LastError}
+	status.Store.Checksum, status.Store.Warnings = store.Checksum, slices.Concat(store.Warnings, r.Parts.Sweeper.Warnings(), r.growthWarnings())
+	if !status.Store.Attached {
+		status.Store.RecoveryWindowMs = new(r.Broker.TierRecoveryWindow.Milliseconds())
+	}
+	if warning := backup.CredentialsWarning(r.Meta.Image(), *r.Broker); warning != "" && !status.Store.Attached {
 		status.Store.Warnings = append(status.Store.Warnings, warning)
 	}
 	if err := r.Parts.Bundles.DeletionError(); err != nil {
@@ -80,7 +83,10 @@ func (r *Reporter) localTierStatus(topic cluster.TopicID) report.Tier {
 		if err := p.CheckWritable(); err != nil {
 			t.LastError = err.Error()
 		}
-		if o, err := r.Replicas.DescribeReplica(s.Partition); err == nil {
+		if topic, ok := r.Meta.Image().TopicByID(s.Partition.Topic); ok {
+			t.Attachment = r.describeAttachment(topic, s.Partition, now)
+		}
+		if o, err := r.Replicas.DescribeReplica(s.Partition); err == nil && t.Attachment == nil {
 			o.Status.PendingSegments, o.Status.HeldSegments = s.PendingSegments, s.HeldSegments // use the same counts as the report row
 			if by := r.Parts.Backup.SealDeadline(&s, o.Settings); !by.IsZero() && (o.SealsBy.IsZero() || by.Before(o.SealsBy)) {
 				o.SealsBy = by

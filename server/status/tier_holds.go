@@ -12,7 +12,9 @@ import (
 
 // recoveryWarnings describes what an unfinished recovery from the object store is waiting for.
 func recoveryWarnings(img *image.Image, isTopicHidden func(topic string) bool) (warnings []string) {
-	if offline := img.TopicsWithHold(cluster.HoldOffline); len(offline) > 0 || img.Recovering() {
+	if offline := img.TopicsWithHold(cluster.HoldOffline); len(offline) > 0 && img.AttachedLocation() != "" {
+		warnings = append(warnings, fmt.Sprintf("an attachment has not finished (offline topics: %d); follow or continue it with the same `strandline tier attach --execute`", len(offline)))
+	} else if len(offline) > 0 || img.Recovering() {
 		warnings = append(warnings, fmt.Sprintf("a recovery has not finished (offline topics: %d); follow or continue it with `strandline tier recover --execute`", len(offline)))
 	}
 	if img.IsPartlyRecovered() {
@@ -30,9 +32,13 @@ func recoveryWarnings(img *image.Image, isTopicHidden func(topic string) bool) (
 // recoveryPlan reports what `tier recover` would restore. It reads the whole object store, so the caller needs rights to all
 // of it. A Deny ACL may still hide individual topics.
 func (r *Reporter) recoveryPlan(ctx context.Context, q Query) (any, error) {
+	return planFromStore(ctx, q, r.Parts.PlanRecovery)
+}
+
+func planFromStore(ctx context.Context, q Query, plan Action) (any, error) {
 	if q.hidesTopic(access.Wildcard) && !q.caller.May(access.Alter, access.Cluster, access.ClusterName) {
 		return nil, fmt.Errorf("%w: %s needs Describe on all topics, or Alter on the cluster", errDenied, q.caller.Principal)
 	}
-	progress, err := r.Parts.PlanRecovery(ctx, q.url.Query())
+	progress, err := plan(ctx, q.url.Query())
 	return redact(q.filter, progress), err
 }

@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"strandline/metadata/access"
+	"strandline/tiering/location"
 	"strandline/tiering/verify"
 )
 
@@ -13,6 +14,9 @@ import (
 func (r *Reporter) verifyStore(ctx context.Context, q Query) (verify.Progress, error) {
 	if r.Parts == nil {
 		return verify.Progress{}, errors.New("this node runs no broker; ask a broker to verify the store")
+	}
+	if r.Broker.Store.Attached {
+		return verify.Progress{}, location.ErrAttached
 	}
 	asked := q.url.Query()
 	rate, rateErr := strconv.ParseInt(asked.Get("rate"), 10, 64)

@@ -37,6 +37,8 @@ type CheckerConfig struct {
 	Store objstore.Store
 	// Private is set if the store may be local to this machine, so other brokers must prove that they share it.
 	Private bool
+	// Attached is set if the store is another cluster's, so that nothing may be written there.
+	Attached bool
 	// Others lists the other brokers by id.
 	Others func() []Broker
 	// Forming reports whether a new cluster still waits for some of its voters.
@@ -62,6 +64,8 @@ type Checker struct {
 	done   sync.WaitGroup
 	wake   chan struct{}
 	holds  atomic.Pointer[func() bool] // reports whether this broker holds its claim; set by Start
+	// sourceID is the location id of an attached store, once it is known.
+	sourceID atomic.Pointer[string]
 	// rewriteUnconfirmed is set from a failed ConfirmRewrite until the next confirmation.
 	rewriteUnconfirmed atomic.Bool
 

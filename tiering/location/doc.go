@@ -44,6 +44,8 @@
 //     another broker has found the new one, unless the cluster has no other broker.
 //   - S7 The output of compaction or of an import goes live only after another broker has
 //     found it, and most brokers that answer have it. It does not wait for fenced brokers.
+//   - S8 (A2, A7) An attached broker has no claim and writes no proof. It compares location ids,
+//     and does not start with the metadata of a store's owner.
 //
 // Goroutines: one renews the claim and one compares stores, each from Start to Close.
 // There is one more per broker asked, and one that cancels a deletion with the lease.

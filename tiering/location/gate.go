@@ -52,7 +52,7 @@ type Gate struct {
 func New(cfg Config) *Gate {
 	g := &Gate{cfg: cfg, unsubscribe: func() {}}
 	g.Checker = NewChecker(CheckerConfig{
-		Mesh: cfg.Mesh, Store: cfg.Store, Private: cfg.Private, Others: g.otherBrokers, InUse: g.InUse, Logger: cfg.Logger,
+		Mesh: cfg.Mesh, Store: cfg.Store, Private: cfg.Private, Attached: cfg.Broker.Store.Attached, Others: g.otherBrokers, InUse: g.InUse, Logger: cfg.Logger,
 		Forming: func() bool { return len(cfg.Metadata().Image().Nodes()) < cfg.Broker.ConfiguredVoters() },
 	})
 	return g

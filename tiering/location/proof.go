@@ -39,6 +39,9 @@ type brokerStoreInfo struct {
 	Admitted bool `json:"admitted"`
 	// Holds says that the broker holds its claim to the store.
 	Holds bool `json:"holds"`
+	// Attached says that the store is another cluster's. SourceID is then its location id, or "" while that is unknown.
+	Attached bool   `json:"attached,omitempty"`
+	SourceID string `json:"sourceId,omitempty"`
 }
 
 // storeComparison is the outcome of comparing stores with one broker.
@@ -55,9 +58,15 @@ func (c *Checker) sharingTestObjectKey(token cluster.UUID) string {
 
 func (c *Checker) registerHandlers() {
 	const scope = peer.Controller | peer.InterBroker
-	peer.Handle(c.cfg.Mesh, methodDescribe, scope, func(context.Context, peer.Identity, struct{}) (brokerStoreInfo, error) {
+	peer.Handle(c.cfg.Mesh, methodDescribe, scope, func(ctx context.Context, _ peer.Identity, _ struct{}) (brokerStoreInfo, error) {
 		holds := c.holds.Load()
-		return brokerStoreInfo{Store: c.cfg.Store.Location(), Admitted: holds != nil, Holds: holds != nil && (*holds)()}, nil
+		info := brokerStoreInfo{Store: c.cfg.Store.Location(), Admitted: holds != nil, Holds: holds != nil && (*holds)(), Attached: c.cfg.Attached}
+		if info.Attached {
+			ctx, cancel := context.WithTimeout(ctx, describeTimeout/2)
+			defer cancel()
+			info.SourceID, _ = c.sourceLocationID(ctx) // without it, the caller asks again
+		}
+		return info, nil
 	})
 	peer.Handle(c.cfg.Mesh, methodReadTestObject, scope, func(ctx context.Context, _ peer.Identity, token cluster.UUID) (bool, error) {
 		_, err := objstore.ReadAll(ctx, c.cfg.Store, c.sharingTestObjectKey(token), 1<<10)
@@ -89,6 +98,9 @@ func (c *Checker) compareStoreWithPeer(ctx context.Context, to peer.Endpoint) st
 	defer cancel()
 	here, seen := c.cfg.Store.Location(), false
 	d, err := c.fetchStoreInfo(ctx, to)
+	if err == nil && (d.Attached || c.cfg.Attached) {
+		return storeComparison{d, c.compareAttachedStores(ctx, to.Node, d)}
+	}
 	for try := 0; try < sharingTestAttempts && err == nil && !seen && mayBeSameStore(here, d.Store); try++ {
 		seen, err = c.peerSeesTestObject(ctx, to)
 	}

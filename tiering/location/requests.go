@@ -11,10 +11,10 @@ import (
 	"strandline/metadata/request"
 )
 
-// RestrictTiering sets NoTier in CreateTopics and AlterConfigs requests if the brokers may not share one store. That
-// prevents the request from making a topic tiered or a bucket topic.
+// RestrictTiering sets NoTier in CreateTopics and AlterConfigs requests if the brokers may not share one store, or are
+// attached. That prevents the request from making a topic tiered or a bucket topic.
 func (g *Gate) RestrictTiering(ctx context.Context, req request.Request) request.Request {
-	if !g.cfg.Metadata().Image().Clustered() {
+	if !g.cfg.Metadata().Image().Clustered() && !g.cfg.Broker.Store.Attached {
 		return req
 	}
 	switch req := req.(type) {
@@ -65,6 +65,9 @@ func isBucketWritePath(value string) bool { return strings.TrimSpace(value) == c
 // tieringUnavailableReason returns why topics cannot become tiered, or "" if they can. It waits for the comparison of the
 // brokers' stores only if wanted is set.
 func (g *Gate) tieringUnavailableReason(ctx context.Context, wanted bool) string {
+	if g.cfg.Broker.Store.Attached {
+		return ErrAttached.Error()
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	if !wanted {

@@ -32,8 +32,8 @@ func (g *Gate) Verify(ctx context.Context) error {
 		return &RefusedError{err}
 	}
 	here := g.cfg.Store.Location()
-	if here.Scheme == objstore.SchemeMem {
-		return nil // a store in memory is new at every start
+	if here.Scheme == objstore.SchemeMem || g.cfg.Broker.Store.Attached {
+		return nil // a store in memory is new at every start, and CheckAttachment has checked an attached one
 	}
 	live := g.liveSegmentCountsByLocation()
 	before, err := g.cfg.Files.readStoreRecord()

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"iter"
 	"slices"
-	"strings"
 	"time"
 
 	"strandline/internal/cluster"
@@ -128,17 +127,7 @@ type ListedManifest struct {
 
 // List returns the manifests of a partition, oldest version first.
 func (w Writer) List(ctx context.Context, tp cluster.TopicPartition) ([]ListedManifest, error) {
-	var out []ListedManifest
-	prefix := w.Layout.ManifestPrefix(tp)
-	for info, err := range w.Store.List(ctx, prefix, "") {
-		if err != nil {
-			return nil, err
-		}
-		if v, ok := parseManifestKey(strings.TrimPrefix(info.Key, prefix)); ok {
-			out = append(out, ListedManifest{info.Key, v, info.Modified})
-		}
-	}
-	return out, nil
+	return w.ListFrom(ctx, tp, Version{})
 }
 
 // ListRuns returns the keys of a partition's Run objects, which hold chunks of its manifests' segment lists.

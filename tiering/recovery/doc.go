@@ -4,6 +4,9 @@
 // Service is `strandline tier recover`, on a running broker. It scans the store, makes
 // a plan without I/O (planner.go and the files that it calls), and carries it out.
 //
+// Service is also `strandline tier attach` (attach_*.go), a recovery without the takeover. It reads a View
+// from one manifest alone (view*.go), as tiering/attach does to follow. That package defines A1 to A8.
+//
 // Recovery repairs a lone broker's metadata when it is older than the logs,
 // for example after metadata.log.dir was restored from a backup. It runs at start,
 // before any log is opened. Topics come from the log directories, and remote

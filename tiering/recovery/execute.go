@@ -45,6 +45,9 @@ func (s *Service) hook(step string) {
 
 // run plans a recovery, and carries it out if the request says so.
 func (s *Service) run(ctx context.Context, j *job) (*Plan, error) {
+	if j.Attach {
+		return s.runAttach(ctx, j)
+	}
 	owner, found, err := s.cfg.Ownership.PeekOwner(ctx, attemptTimeout)
 	if err != nil {
 		return nil, err
@@ -210,18 +213,7 @@ func (s *Service) restoreTopics(ctx context.Context, j *job, p *planner) error {
 			})
 		}
 	}
-	for id, offsets := range p.offsets {
-		for some := range slices.Chunk(offsets, offsetsPerCommit) {
-			work.Go(func() error {
-				defer j.advance(0, 0)
-				if err := retry(workCtx, alwaysRetriable, func(ctx context.Context) error { return s.cfg.RestoreOffsets(ctx, id, some) }); err != nil {
-					return fmt.Errorf("the offsets of group %q: %w", id, err)
-				}
-				return nil
-			})
-		}
-	}
-	work.Go(func() error { return s.restoreSharePartitions(workCtx, j, p.queues) })
+	s.restoreGroups(workCtx, work, j, p)
 	if err := work.Wait(); err != nil {
 		return err
 	}
@@ -241,6 +233,22 @@ func (s *Service) restoreTopics(ctx context.Context, j *job, p *planner) error {
 		return err
 	}
 	return s.cfg.CatchUp(ctx)
+}
+
+// restoreGroups adds the restoring of the plan's group offsets and share partitions to work.
+func (s *Service) restoreGroups(ctx context.Context, work *errgroup.Group, j *job, p *planner) {
+	for id, offsets := range p.offsets {
+		for some := range slices.Chunk(offsets, offsetsPerCommit) {
+			work.Go(func() error {
+				defer j.advance(0, 0)
+				if err := retry(ctx, alwaysRetriable, func(ctx context.Context) error { return s.cfg.RestoreOffsets(ctx, id, some) }); err != nil {
+					return fmt.Errorf("the offsets of group %q: %w", id, err)
+				}
+				return nil
+			})
+		}
+	}
+	work.Go(func() error { return s.restoreSharePartitions(ctx, j, p.queues) })
 }
 
 // restoreSharePartitions raises the format level that share groups need, and restores their per-partition state.
@@ -348,15 +356,16 @@ func removeDeletionMarkerManifests(ctx context.Context, w manifest.Writer, tp cl
 
 // submit sends a request to the controller, retrying across controller changes. All recovery requests are safe to repeat.
 func (s *Service) submit(ctx context.Context, req request.Request) (result request.Result, err error) {
-	retriable := func(err error) bool {
-		return errors.Is(err, request.ErrNotController) || errors.Is(err, request.ErrOutcomeUnknown) ||
-			errors.Is(err, request.ErrBrokersPending) || errors.Is(err, context.DeadlineExceeded)
-	}
-	err = retry(ctx, retriable, func(ctx context.Context) (err error) {
+	err = retry(ctx, isControllerChange, func(ctx context.Context) (err error) {
 		result, err = s.cfg.Metadata.Submit(ctx, req)
 		return err
 	})
 	return result, err
+}
+
+func isControllerChange(err error) bool {
+	return errors.Is(err, request.ErrNotController) || errors.Is(err, request.ErrOutcomeUnknown) ||
+		errors.Is(err, request.ErrBrokersPending) || errors.Is(err, context.DeadlineExceeded)
 }
 
 func alwaysRetriable(error) bool { return true }

@@ -103,7 +103,7 @@ func (g *Guard) comparisonPendingPath() string {
 func (g *Guard) reasonToCompareAtStart(ctx context.Context) string {
 	img := g.cfg.Metadata.Image()
 	switch _, err := g.cfg.Files.FS.Stat(g.comparisonPendingPath()); {
-	case !img.Clustered():
+	case !img.Clustered(), g.cfg.Broker.Store.Attached: // a source's store is always ahead
 	case err == nil:
 		return "an earlier start has not finished the comparison"
 	case g.cfg.Files.ClaimRecordRemoved():

@@ -16,7 +16,7 @@ import (
 	"strandline/tiering/manifest"
 )
 
-// Request is what the operator asks of `tier recover`.
+// Request is what the operator asks of `tier recover` or `tier attach`.
 type Request struct {
 	// Names lists the topics to recover. If it is empty, everything not yet recovered from the lost cluster is
 	// restored, and topics whose objects are newer than their metadata are repaired.
@@ -24,6 +24,9 @@ type Request struct {
 	Execute, AcceptLoss bool
 	// AbandonUnrecovered gives up all state of the lost cluster except the topics selected in this or an earlier recovery.
 	AbandonUnrecovered bool
+	// Attach serves the topics of another cluster's store without taking it over. AsOfMs, unless 0, freezes them at that time.
+	Attach bool
+	AsOfMs int64
 }
 
 // planner turns a storeScan into a Plan and the changes behind it. It does no I/O.
@@ -54,7 +57,8 @@ type planner struct {
 	queues   map[string][]group.StoredQueue     // by share group
 }
 
-func newPlan(v *storeScan, r Request, b config.Broker, store string) *planner {
+// newPlanner returns a planner with an empty plan.
+func newPlanner(v *storeScan, r Request, b config.Broker, store string) *planner {
 	p := &planner{
 		Request: r, storeScan: v, window: b.TierRecoveryWindow, generation: v.owner.Generation,
 		static: v.img.WithRegisteredTopicDefaults(b.Static), defaults: mergeConfigs(v.img.BrokerConfig(cluster.NoBroker), nil),
@@ -65,6 +69,11 @@ func newPlan(v *storeScan, r Request, b config.Broker, store string) *planner {
 	}
 	p.topicDefaults = b.TopicDefaults(p.static)
 	p.brokers = max(len(v.img.Brokers()), p.topicDefaults.Voters)
+	return p
+}
+
+func newPlan(v *storeScan, r Request, b config.Broker, store string) *planner {
+	p := newPlanner(v, r, b, store)
 	if v.owner.ClusterID != v.img.ClusterID() {
 		p.plan.TakesOverFrom, p.generation = v.owner.ClusterID, p.generation+1
 	}

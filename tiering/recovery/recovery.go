@@ -28,6 +28,9 @@ const (
 // ErrIncomplete is returned if repairing the metadata would lose records and Options.AcceptLoss is not set.
 var ErrIncomplete = errors.New("metadata.log.dir is older than the logs or does not match them, and cannot be repaired")
 
+var errAttachedMetadataIsBehind = fmt.Errorf("%w, because %s is set. Restore a newer metadata.log.dir, or empty all directories and attach again",
+	ErrIncomplete, config.AttachURLKey)
+
 // Config configures a Recovery.
 type Config struct {
 	FS       disk.FS
@@ -131,6 +134,11 @@ func (r *Recovery) Run(ctx context.Context, store objstore.Store, o Options) (re
 	defer func() { r.survey, r.saved.Topics = logdir.Inventory{}, nil }() // the Checkpointer keeps r alive
 	if r.cfg.Metadata.Image().Clustered() {
 		return false, nil // a cluster's metadata is never repaired from one node's logs (V4)
+	}
+	if r.cfg.Broker.Store.Attached && r.behind {
+		return false, errAttachedMetadataIsBehind
+	} else if r.cfg.Broker.Store.Attached {
+		return false, nil // a source's store is always ahead
 	}
 	if !r.behind && len(r.cfg.Metadata.Image().TopicsWithHold(cluster.HoldOffline)) > 0 {
 		return false, nil // `tier recover` has yet to finish (V9)

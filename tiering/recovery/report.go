@@ -5,6 +5,7 @@ import (
 
 	"strandline/internal/cluster"
 	"strandline/internal/finding"
+	"strandline/metadata/config"
 )
 
 // Paths of the actions of `tier recover` and `tier resume`.
@@ -68,6 +69,15 @@ type Plan struct {
 	// HiddenTopics counts the topics that Topics lacks, because the caller may not describe them.
 	HiddenTopics int `json:"hiddenTopics,omitempty"`
 
+	// Mode and the fields up to Listing are set only for an attachment.
+	Mode   config.AttachMode `json:"mode,omitempty"`
+	AsOfMs int64             `json:"asOfMs,omitempty"`
+	// AlreadyAttached counts the topics that Topics lacks, because an earlier run has attached them.
+	AlreadyAttached int `json:"alreadyAttached,omitempty"`
+	// EarliestUsableMs is the first time after AsOfMs at which all lost partitions can be served, or 0.
+	EarliestUsableMs int64        `json:"earliestUsableMs,omitempty"`
+	Listing          *ListingCost `json:"listing,omitempty"`
+
 	// obstacles and warnings are the structured forms of Obstacles and Warnings.
 	obstacles, warnings []finding.Finding
 }
@@ -112,6 +122,7 @@ const (
 	Undelete Action = "undelete"
 	// Repair brings the catalog of an existing topic up to date with the store.
 	Repair Action = "mend"
+	Attach Action = "attach"
 )
 
 // PlanTopic is one topic of a Plan.
@@ -137,6 +148,8 @@ type PlanPartition struct {
 	// ErasedMayRemain is set if the partition is compacted and unreferenced objects remain in the store. Those
 	// objects may still contain values that compaction has erased.
 	ErasedMayRemain bool `json:"erasedMayRemain,omitempty"`
+	// View is set only for an attachment.
+	View *PlanView `json:"view,omitempty"`
 }
 
 // Loss describes records, metadata or group offsets that the store should have but lacks.

@@ -54,13 +54,19 @@ type scannedPartition struct {
 	producer cluster.ProducerID
 }
 
+func (s *Service) newStoreScan(owner location.Owner) *storeScan {
+	return &storeScan{
+		owner: owner, layout: s.writer(owner).Layout, topics: map[cluster.TopicID]map[int32]*scannedPartition{},
+		limits: moves.ReplicaLimits{cluster.BrokerID(s.cfg.Broker.NodeID): s.cfg.ReplicaLimit()},
+	}
+}
+
 // scanStore reads the store's backups, manifests and footers. If thorough is set, it also verifies compacted objects in full.
 func (s *Service) scanStore(ctx context.Context, j *job, owner location.Owner, thorough bool) (*storeScan, error) {
 	names := j.Names
 	j.beginStep("listing the store", 0)
 	w := s.writer(owner)
-	v := &storeScan{owner: owner, layout: w.Layout, topics: map[cluster.TopicID]map[int32]*scannedPartition{}}
-	v.limits = moves.ReplicaLimits{cluster.BrokerID(s.cfg.Broker.NodeID): s.cfg.ReplicaLimit()}
+	v := s.newStoreScan(owner)
 	err := v.list(ctx, w, j)
 	if err == nil {
 		v.backups, err = backup.Read(ctx, w.Store, w.Layout)

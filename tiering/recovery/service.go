@@ -3,9 +3,12 @@ package recovery
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
+	"maps"
 	"net/url"
 	"slices"
+	"strconv"
 	"sync"
 	"time"
 
@@ -27,6 +30,8 @@ type ServiceConfig struct {
 	Store     objstore.Store
 	Ownership *location.Ownership
 	Metadata  watch.Watch
+	// StoresDiffer returns an error if the brokers are known to have different stores. Only an attachment calls it.
+	StoresDiffer func() error
 	// ReplicaLimit returns this broker's limit of replicas, which the image lacks for a lone broker.
 	ReplicaLimit func() int
 	// CatchUp waits until this broker has applied all metadata that the controller has committed.
@@ -42,7 +47,7 @@ type ServiceConfig struct {
 	Now           func() time.Time
 }
 
-// Service carries out `tier recover` and `tier resume` on a running broker.
+// Service carries out `tier recover`, `tier resume` and `tier attach` on a running broker.
 type Service struct {
 	cfg    ServiceConfig
 	ctx    context.Context
@@ -100,7 +105,15 @@ func (j *job) report() Progress {
 	return j.progress
 }
 
-// Query encodes r as the URL query for RecoverPath. runID must be the same in all calls that poll one recovery.
+// Command returns the words of the command that makes the request.
+func (r Request) Command() string {
+	if r.Attach {
+		return "tier attach"
+	}
+	return "tier recover"
+}
+
+// Query encodes r as the URL query for RecoverPath or AttachPath. runID must be the same in all calls that poll one recovery.
 func (r Request) Query(runID string) url.Values {
 	q := url.Values{"name": r.Names, "run": {runID}}
 	if r.Execute {
@@ -112,14 +125,47 @@ func (r Request) Query(runID string) url.Values {
 	if r.AbandonUnrecovered {
 		q.Set("leave-rest", "true")
 	}
+	if r.AsOfMs != 0 {
+		q.Set("as-of", "@"+strconv.FormatInt(r.AsOfMs, 10))
+	}
 	return q
 }
 
 // Recover starts the recovery that the query describes, or polls it if it has already started. It returns a Progress.
 func (s *Service) Recover(ctx context.Context, q url.Values) (any, error) {
-	j, err := s.startOrJoinJob(Request{
+	if s.cfg.Broker.Store.Attached {
+		return nil, location.ErrAttached
+	}
+	return s.poll(ctx, Request{
 		Names: q["name"], Execute: q.Get("execute") == "true", AcceptLoss: q.Get("accept-loss") == "true", AbandonUnrecovered: q.Get("leave-rest") == "true",
 	}, q.Get("run"))
+}
+
+// Attach is like Recover, for `tier attach`.
+func (s *Service) Attach(ctx context.Context, q url.Values) (_ any, err error) {
+	if !s.cfg.Broker.Store.Attached {
+		return nil, errNotAttached
+	}
+	r := Request{Attach: true, Names: q["name"], Execute: q.Get("execute") == "true", AcceptLoss: q.Get("accept-loss") == "true"}
+	if q.Has("as-of") {
+		if r.AsOfMs, err = ParseAsOf(q.Get("as-of")); err != nil {
+			return nil, err
+		}
+	}
+	return s.poll(ctx, r, q.Get("run"))
+}
+
+// PlanAttachment is like Attach, but always does a dry run.
+func (s *Service) PlanAttachment(ctx context.Context, q url.Values) (any, error) {
+	dry := url.Values{}
+	maps.Copy(dry, q)
+	dry.Del("execute")
+	return s.Attach(ctx, dry)
+}
+
+// poll starts or joins a run, and returns its Progress once it has ended or pollTimeout has passed.
+func (s *Service) poll(ctx context.Context, r Request, runID string) (any, error) {
+	j, err := s.startOrJoinJob(r, runID)
 	if err != nil {
 		return nil, err
 	}
@@ -141,13 +187,13 @@ func (s *Service) startOrJoinJob(r Request, id string) (*job, error) {
 	defer s.mu.Unlock()
 	if j := s.jobs[r.Execute]; j != nil {
 		running := j.report().State == Running
-		same := j.AcceptLoss == r.AcceptLoss && j.AbandonUnrecovered == r.AbandonUnrecovered && slices.Equal(j.Names, r.Names)
+		same := j.AcceptLoss == r.AcceptLoss && j.AbandonUnrecovered == r.AbandonUnrecovered && j.AsOfMs == r.AsOfMs && slices.Equal(j.Names, r.Names)
 		if same && (running || j.id == id) {
 			j.id = id
 			return j, nil
 		}
 		if running {
-			return nil, errors.New("another `strandline tier recover` runs on this broker; repeat that command to follow it, or try again when it has ended")
+			return nil, fmt.Errorf("another `strandline %s` runs on this broker; repeat that command to follow it, or try again when it has ended", r.Command())
 		}
 	}
 	if s.ctx.Err() != nil {
@@ -169,7 +215,7 @@ func (s *Service) startOrJoinJob(r Request, id string) (*job, error) {
 			}
 		})
 		if err != nil && r.Execute {
-			s.cfg.Logger.Warn("the recovery from the object store has stopped", "err", err)
+			s.cfg.Logger.Warn("the recovery from the object store has stopped", "command", r.Command(), "err", err)
 		}
 	})
 	return j, nil
@@ -177,6 +223,9 @@ func (s *Service) startOrJoinJob(r Request, id string) (*job, error) {
 
 // Resume re-enables retention, compaction and deletion for recovered topics. It returns a ResumeResponse.
 func (s *Service) Resume(ctx context.Context, _ url.Values) (any, error) {
+	if s.cfg.Broker.Store.Attached {
+		return nil, location.ErrAttached
+	}
 	if err := s.cfg.CatchUp(ctx); err != nil {
 		return nil, err
 	}

@@ -32,6 +32,8 @@ type BadObject struct {
 	withheld bool
 	// onlyCompacted is set if the topic's cleanup.policy lacks "delete", so DeleteRecords is not allowed.
 	onlyCompacted bool
+	// attached is set if the object is another cluster's.
+	attached bool
 }
 
 // damagePosition returns the byte position of the damage in the object, or -1 if it is unknown.
@@ -59,6 +61,9 @@ func (b BadObject) Remedy() string {
 		return "it holds no records, but a recovery may need it. Put it back from a copy of the bucket, or delete it once the cluster has written a later one"
 	case b.withheld: // Err carries the store's own remedy
 		return fmt.Sprintf("offsets %d to %d are served again as soon as the store hands this object out", b.Segment.Base, b.Segment.End-1)
+	case b.attached:
+		return fmt.Sprintf("offsets %d to %d cannot be served. The object is the source's, which keeps what it no longer needs only for its remote.recovery.window.ms. "+
+			"Consumers can seek to offset %d, or attach a new cluster to a later time or to a copy of the store", b.Segment.Base, b.Segment.End-1, b.Segment.End)
 	case b.onlyCompacted:
 		return fmt.Sprintf(restore+"If there is none, offsets %d to %d are lost. To go on after them, set retention.ms=-1, retention.bytes=-1 and "+
 			"cleanup.policy=compact,delete, and run `strandline topic trim` on this partition with offset %d. That also deletes every key whose latest value is below that offset",
@@ -174,7 +179,7 @@ func (l *Log) recordReadError(tp cluster.TopicPartition, seg catalog.Segment, er
 		return err
 	}
 	o := BadObject{Partition: tp, Segment: seg, Err: err, retryAt: time.Now().Add(l.cfg.BadObjectBackoff)}
-	o.onlyCompacted = l.onlyCompacted(tp.Topic)
+	o.onlyCompacted, o.attached = l.onlyCompacted(tp.Topic), l.isAttached(tp.Topic)
 	l.counts.badObjects.Add(1)
 	if l.bad.add(o) {
 		l.cfg.Logger.Error("a remote object is damaged or missing; what it holds is not served", "key", seg.Key,

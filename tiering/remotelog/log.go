@@ -1,6 +1,7 @@
 package remotelog
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -46,6 +47,9 @@ type Config struct {
 	// CatchUp returns once this node has applied all changes committed before the
 	// call; nil: the catalog is always up to date.
 	CatchUp func(ctx context.Context) error
+	// Refresh is called before CatchUp when a partition's object is not found, for a catalog that another cluster's store is
+	// ahead of. It may be nil.
+	Refresh func(context.Context, cluster.TopicPartition) error
 	// Clustered reports whether other brokers may publish segments. Nil: never.
 	Clustered func() bool
 	// Location returns the store's location id, or false if it has not been read from the store yet. If Location is
@@ -79,6 +83,12 @@ func (l *Log) onlyCompacted(id cluster.TopicID) bool {
 	return ok && !config.EffectiveTopic(config.Layers{Topic: t.Configs}).CleanupPolicy.Delete()
 }
 
+// isAttached reports whether a topic's objects are another cluster's, which changes the remedy for a lost object.
+func (l *Log) isAttached(id cluster.TopicID) bool {
+	t, ok := l.cfg.Topic(id)
+	return ok && t.IsAttached()
+}
+
 func (c *Config) setDefaults() {
 	if c.Topic == nil {
 		c.Topic = image.Empty().TopicByID
@@ -99,6 +109,9 @@ func (c *Config) setDefaults() {
 	}
 	if c.CatchUp == nil {
 		c.CatchUp = func(context.Context) error { return nil }
+	}
+	if c.Refresh == nil {
+		c.Refresh = func(context.Context, cluster.TopicPartition) error { return nil }
 	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
@@ -244,7 +257,7 @@ func (l *Log) withSegment(ctx context.Context, tp cluster.TopicPartition, find f
 		case repeated:
 			return true, l.recordReadError(tp, seg, fmt.Errorf("%w: %q", ErrMissingObject, seg.Key))
 		}
-		if err := l.cfg.CatchUp(ctx); err != nil {
+		if err := cmp.Or(l.cfg.Refresh(ctx, tp), l.cfg.CatchUp(ctx)); err != nil {
 			return true, fmt.Errorf("object %q is not in the store, and the catalog cannot be brought up to date: %w", seg.Key, err)
 		}
 		// Retry even if the catalog returns the same segment. A brief miss in the store then

@@ -15,6 +15,7 @@ import (
 	"strandline/admin/output"
 	"strandline/admin/usage"
 	"strandline/cmd/strandline/server"
+	"strandline/metadata/config"
 	"strandline/tiering/storecheck"
 )
 
@@ -55,6 +56,9 @@ func newTierCheck(c *client.Flags) *cobra.Command {
 }
 
 func tierCheck(ctx context.Context, c *client.Flags, src configfile.Sources, objectBytes int64) error {
+	if b, _, _, err := configfile.Parse(src); err == nil && b.Store.Attached {
+		return fmt.Errorf("the check writes objects, and the store under %s is never changed; `strandline tier attach` shows whether it can be read", config.AttachURLKey)
+	}
 	store, err := openConfiguredStore(ctx, src, false)
 	if err != nil {
 		return err

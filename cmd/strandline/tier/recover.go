@@ -78,9 +78,18 @@ func requestActionOnSeed(ctx context.Context, c *client.Flags, path string, into
 }
 
 func tierRecover(ctx context.Context, c *client.Flags, r recovery.Request) error {
+	run, err := runAndPrintPlan(ctx, c, r, printRecoveryPlan)
+	if err == nil && !c.JSON() {
+		fmt.Fprintln(output.Stdout, nextStepsText(c, r, run.Plan))
+	}
+	return err
+}
+
+// runAndPrintPlan runs a recovery or an attachment, and prints its plan even if the run fails.
+func runAndPrintPlan(ctx context.Context, c *client.Flags, r recovery.Request, printPlan func(io.Writer, *recovery.Plan) error) (recovery.Progress, error) {
 	run, err := pollRecoveryUntilDone(ctx, c, r)
 	if err != nil {
-		return err
+		return run, err
 	}
 	switch {
 	case run.Plan == nil:
@@ -90,26 +99,27 @@ func tierRecover(ctx context.Context, c *client.Flags, r recovery.Request) error
 			Executed bool `json:"executed"`
 		}{run.Plan, r.Execute && run.State == recovery.Done})
 	default:
-		err = printRecoveryPlan(output.Stdout, run.Plan)
+		err = printPlan(output.Stdout, run.Plan)
 	}
 	if run.State == recovery.Failed {
-		return errors.New(run.Error)
+		return run, errors.New(run.Error)
 	}
-	if err == nil && !c.JSON() {
-		fmt.Fprintln(output.Stdout, nextStepsText(c, r, run.Plan))
-	}
-	return err
+	return run, err
 }
 
 // pollRecoveryUntilDone polls a recovery run until it has ended. If the broker restarts, the next
 // request continues the run.
 func pollRecoveryUntilDone(ctx context.Context, c *client.Flags, r recovery.Request) (last recovery.Progress, _ error) {
 	query := "?" + r.Query(cluster.NewUUID().String()).Encode()
+	actionPath, planPath := recovery.RecoverPath, report.RecoveryPlanPath
+	if r.Attach {
+		actionPath, planPath = recovery.AttachPath, report.AttachPlanPath
+	}
 	ask := func(into any) error {
 		if r.Execute {
-			return requestActionOnSeed(ctx, c, recovery.RecoverPath+query, into)
+			return requestActionOnSeed(ctx, c, actionPath+query, into)
 		}
-		return c.GetStatus(ctx, report.RecoveryPlanPath+query, into)
+		return c.GetStatus(ctx, planPath+query, into)
 	}
 	bar := progress.Start(os.Stderr, "object", 0)
 	defer bar.Stop()
@@ -144,11 +154,14 @@ func explainLostConnection(c *client.Flags, r recovery.Request, err error) error
 	return fmt.Errorf("the broker closed the connection, and may have stopped; once it answers, continue with `%s`", recoverCommandLine(c, r))
 }
 
-// recoverCommandLine returns the `tier recover` command line that executes r.
+// recoverCommandLine returns the command line that executes r.
 func recoverCommandLine(c *client.Flags, r recovery.Request) string {
-	words := []string{"tier recover"}
+	words := []string{r.Command()}
 	for _, name := range r.Names {
 		words = append(words, "--topic", output.ShellQuote(name))
+	}
+	if r.AsOfMs != 0 {
+		words = append(words, "--as-of", time.UnixMilli(r.AsOfMs).UTC().Format(time.RFC3339Nano))
 	}
 	if r.AcceptLoss {
 		words = append(words, "--accept-loss")
@@ -189,6 +202,11 @@ func printRecoveryPlan(out io.Writer, p *recovery.Plan) error {
 			fmt.Fprintf(w, "%s\t%d\t%s\t%d\t%d\t%d\t%s\n", t.Name, part.Partition, t.Action, part.Start, part.End, part.Objects, output.SizeText(part.Bytes))
 		}
 	}
+	printLossesAndWarnings(w, p)
+	return w.Flush()
+}
+
+func printLossesAndWarnings(w io.Writer, p *recovery.Plan) {
 	fmt.Fprintln(w)
 	for _, loss := range p.Lost {
 		fmt.Fprintln(w, "LOST:", loss.Text)
@@ -196,7 +214,6 @@ func printRecoveryPlan(out io.Writer, p *recovery.Plan) error {
 	for _, warning := range p.Warnings {
 		fmt.Fprintln(w, "warning:", warning)
 	}
-	return w.Flush()
 }
 
 // nextStepsText tells the user what to do after a successful `tier recover`.

@@ -34,7 +34,7 @@ func Command(c *client.Flags) *cobra.Command {
 			RunE: func(cmd *cobra.Command, args []string) error { return tierList(cmd.Context(), c, args) },
 		})
 	cmd.AddCommand(newTierCheck(c), newTierMove(c), newTierVerify(c))
-	cmd.AddCommand(newTierFlush(c), newTierRecover(c), newTierResume(c))
+	cmd.AddCommand(newTierFlush(c), newTierRecover(c), newTierResume(c), newTierAttach(c))
 	return cmd
 }
 
@@ -98,12 +98,17 @@ func tierStatus(ctx context.Context, c *client.Flags, args []string, prices conf
 	}
 	fmt.Fprintf(output.Stdout, "store %s: %s\ncache: %s of %s\n\n", status.Store.URL, state, output.SizeText(status.Cache.Bytes), output.SizeText(status.Cache.LimitBytes))
 	w := tabwriter.NewWriter(output.Stdout, 0, 4, 2, ' ', 0)
-	if len(status.Partitions) == 0 && len(status.Store.Warnings) > 0 {
+	if status.Store.Attached {
+		printAttachedPartitions(w, status.Partitions)
+	} else if len(status.Partitions) == 0 && len(status.Store.Warnings) > 0 {
 		fmt.Fprintln(w, "no tiered partitions; see the warnings above before you turn tiering on")
 	} else {
 		printTierPartitions(w, status.Partitions)
 	}
 	printBackupStatus(w, status.Backup, status.Damage)
+	if window := status.Store.RecoveryWindowMs; window != nil && *window == 0 && len(status.Partitions) > 0 {
+		fmt.Fprintln(w, "\nremote.recovery.window.ms is 0, so records that are deleted by mistake cannot be brought back")
+	}
 	if len(status.Deleting) > 0 {
 		fmt.Fprintf(w, "\ndeleting what is left of %s: %s\n", output.Pluralize(int64(len(status.Deleting)), "deleted topic"), strings.Join(status.Deleting, ", "))
 	}

@@ -37,7 +37,7 @@ type Config struct {
 	RequestTimeout  time.Duration // remote.store.request.timeout.ms; for OpenGuarded
 	// Answered, if set, is called for each HTTP request that a bucket answers.
 	Answered func(*http.Request, *http.Response)
-	// ReadOnly keeps a file store from changing its directory.
+	// ReadOnly (remote.attach.url) refuses every write and deletion, and keeps a file store from changing its directory.
 	ReadOnly bool
 	// Lazy keeps a file store from making its directory before the first write.
 	Lazy bool
@@ -51,13 +51,21 @@ func ConfigOf(s config.Store, fs disk.FS, logger *slog.Logger) Config {
 	return Config{
 		URL: s.URL, Driver: s.Driver, Endpoint: s.Endpoint, Region: s.Region, PathStyle: s.PathStyle, AccessKeyID: s.AccessKeyID,
 		SecretAccessKey: s.SecretAccessKey, Checksum: s.Checksum, StorageClass: s.StorageClass, PartBytes: s.PartBytes,
-		KMSKeyID: s.KMSKeyID, RequestTimeout: s.RequestTimeout, FS: fs, Logger: logger,
+		KMSKeyID: s.KMSKeyID, RequestTimeout: s.RequestTimeout, ReadOnly: s.Attached, FS: fs, Logger: logger,
 	}
 }
 
 // Open opens the store without the retries and limits of objstore.Guard. It sends no request; objstore.Probe tests the
 // connection.
 func Open(ctx context.Context, cfg Config) (objstore.Store, error) {
+	s, err := openDriver(ctx, cfg)
+	if err == nil && cfg.ReadOnly {
+		s = objstore.ReadOnly(s)
+	}
+	return s, err
+}
+
+func openDriver(ctx context.Context, cfg Config) (objstore.Store, error) {
 	loc, err := objstore.ParseURL(cfg.URL)
 	if err != nil {
 		return nil, err

@@ -1,0 +1,25 @@
+// Package attach keeps followed topics in step with another cluster's object store, the source. The plan and the first
+// list of objects come from tiering/recovery, whose reader this package calls. docs/decisions/0033-attach.md has the reasons.
+//
+// Owns: when a partition is compared with its source, and why it waits. May not touch: objects, other than to read them;
+// replicas, which take their offsets from the catalog.
+//
+// These invariants hold across packages:
+//
+//   - A1 An attached node's store passes only Get, Head and List (objstore.ReadOnly).
+//   - A2 Nothing claims, proves, uploads, expires, sweeps, compacts, repairs or backs up. Brokers
+//     compare location ids instead of proofs.
+//   - A3 A read-only partition lists one manifest's objects. While it takes a large change, it lists
+//     the new manifest up to some offset, and the old one from there. Its offsets never fall.
+//   - A4 Nothing takes an offset in a read-only topic: no client, marker or dead letter.
+//   - A5 A partition's leader epoch exceeds that of every served batch. A branch's producer ids exceed
+//     those that it inherits.
+//   - A6 No record is skipped silently. A frozen topic never changes.
+//   - A7 Attached metadata never owns a store, and a store's owner never attaches.
+//   - A8 The store is outside input. Bad content stops one partition or the plan, never a broker.
+//
+// Goroutines: one from Start to Close, a bounded number for the steps of a round, and one for each
+// partition in which a reader has missed an object.
+//
+// Errors: a step's error is the partition's reason to wait, and the next round tries again.
+package attach

@@ -1,0 +1,193 @@
+package recovery
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"strandline/internal/cluster"
+	"strandline/metadata/access"
+	"strandline/metadata/config"
+	"strandline/tiering/backup"
+	"strandline/tiering/objstore"
+)
+
+// attachPlanner turns a sourceScan into the Plan of an attachment. It does no I/O.
+type attachPlanner struct {
+	*planner
+	choices                      map[cluster.TopicPartition]*viewChoice
+	deletedHere, deletedAtSource map[cluster.TopicID]bool
+}
+
+func newAttachPlan(v *sourceScan, r Request, b config.Broker, store objstore.Location) *attachPlanner {
+	p := &attachPlanner{
+		planner: newPlanner(v.storeScan, r, b, store.String()), choices: v.choices, deletedHere: v.deletedHere, deletedAtSource: map[cluster.TopicID]bool{},
+	}
+	p.generation = math.MaxUint64 // every backup is another cluster's
+	p.plan.Mode, p.plan.AsOfMs = r.modeFor(""), r.AsOfMs
+	if snapshot := p.latestSnapshot(); snapshot != nil {
+		p.plan.SnapshotMs = snapshot.CreatedMs
+	}
+	p.chooseSourceTopics()
+	p.checkPartitionCounts()
+	followed := 0
+	for _, t := range p.topics {
+		p.planAttachedTopic(t)
+		if p.modeFor(t.Name) == config.AttachFollowed {
+			followed += int(t.Partitions)
+		}
+	}
+	p.checkReplicaLimits()
+	p.planOffsets()
+	p.reportEarliestUsableTime()
+	p.warnOfSource()
+	if store.IsBucket() && followed > 0 {
+		p.plan.Listing = listingCostOf(followed, b)
+	}
+	if why := v.img.AttachUnsupportedReason(); why != "" {
+		p.addObstacle(newFinding("cluster-cannot-attach-yet"), "%s", why)
+	}
+	return p
+}
+
+// choice returns what was chosen for a partition. One without objects gets an empty choice.
+func (p *attachPlanner) choice(tp cluster.TopicPartition) *viewChoice {
+	if c := p.choices[tp]; c != nil {
+		return c
+	}
+	return &viewChoice{}
+}
+
+func (p *attachPlanner) planAttachedTopic(t *foundTopic) {
+	source, _ := lostClusterConfigLayers(config.Layers{Topic: t.own}, p.latestSnapshot(), t.saved)
+	t.Configs = config.AttachedConfigs(source)
+	out := PlanTopic{Name: t.Name, ID: t.ID.String(), Action: Attach, Replication: min(p.topicDefaults.Replication, p.brokers)}
+	for n := range t.Partitions {
+		out.Partitions = append(out.Partitions, p.planAttachedPartition(t, cluster.TopicPartition{Topic: t.ID, Partition: n}))
+	}
+	p.plan.Topics = append(p.plan.Topics, out)
+	if p.asOfFor(t.Name) != 0 && strings.Contains(t.Configs[policyKey], "compact") {
+		p.warn(newFinding("last-good-values-may-be-missing", t.Name),
+			"%s is compacted: it may lack the last good values of some keys, if those were uploaded together with the bad ones", t.Name)
+	}
+}
+
+func (p *attachPlanner) planAttachedPartition(t *foundTopic, tp cluster.TopicPartition) PlanPartition {
+	c := p.choice(tp)
+	out := PlanPartition{Partition: tp.Partition, View: &PlanView{NewestMs: -1, Lost: c.lost != nil, UsableMs: c.usableMs}}
+	epoch := cluster.LeaderEpoch(0)
+	if t.saved != nil {
+		epoch = max(epoch, t.saved.LeaderEpoch)
+	}
+	if c.present != nil {
+		epoch = max(epoch, c.present.WriterEpoch())
+		out.View.SourceStart = c.present.LogStart
+		if p.deletedAtSource[t.ID] {
+			out.View.SourceStart = max(c.present.LogStart, c.present.RemoteEnd)
+		}
+	}
+	if c.final != nil {
+		out.View.SourceStart = max(out.View.SourceStart, c.final.RemoteEnd)
+	}
+	if v := c.view; v != nil {
+		epoch = max(epoch, v.lastEpoch())
+		out.Start, out.End = v.Start, v.End
+		out.Objects, out.Bytes = int64(len(v.Segments)), segmentChain{segments: v.Segments}.bytes()
+		out.View.ManifestMs = v.Manifest.CreatedMs
+		for _, s := range v.Segments {
+			out.View.NewestMs = max(out.View.NewestMs, s.Object.MaxTimestamp)
+		}
+	}
+	p.counters.LeaderEpochs[tp] = epoch + leaderEpochGap // above every served batch (A5)
+	if c.lost != nil {
+		p.reportLostPartition(t, tp.Partition, c)
+	} else if out.End < out.View.SourceStart {
+		p.reportOffsetsInNeither(t, c, &out)
+	}
+	return out
+}
+
+func (p *attachPlanner) reportLostPartition(t *foundTopic, partition int32, c *viewChoice) {
+	asOf := p.asOfFor(t.Name)
+	if asOf == 0 {
+		p.addLoss(newFinding("records-are-lost", t.Name), "%s-%d cannot be served: %v", t.Name, partition, c.lost)
+		return
+	}
+	usable := "no later time can be served either"
+	if c.usableMs != 0 {
+		usable = "the earliest usable time after it is " + timeText(c.usableMs)
+	}
+	p.addLoss(newFinding("records-are-lost", t.Name), "%s-%d cannot be served as of %s: %v. The source keeps earlier states only for its remote.recovery.window.ms; %s",
+		t.Name, partition, timeText(asOf), c.lost, usable)
+}
+
+// reportOffsetsInNeither warns of the offsets between the view's end and the source's present start.
+func (p *attachPlanner) reportOffsetsInNeither(t *foundTopic, c *viewChoice, out *PlanPartition) {
+	missing := &MissingOffsets{From: out.End, To: out.View.SourceStart}
+	remedy := "no manifest has them"
+	if m := c.later; m != nil && m.LogStart < missing.To {
+		missing.LaterMs = m.CreatedMs
+		remedy = fmt.Sprintf("--as-of %s has offsets %d to %d", timeText(m.CreatedMs), m.LogStart, m.RemoteEnd-1)
+	}
+	out.View.Missing = missing
+	p.warn(newFinding("offsets-are-in-neither", t.Name), "offsets %d to %d of %s-%d are neither in this view nor at the source; %s",
+		missing.From, missing.To-1, t.Name, out.Partition, remedy)
+}
+
+// reportEarliestUsableTime names the first time at which every lost partition can be served, if there is one.
+func (p *attachPlanner) reportEarliestUsableTime() {
+	var earliest int64
+	for _, t := range p.plan.Topics {
+		for _, part := range t.Partitions {
+			if part.View.Lost && part.View.UsableMs == 0 {
+				return
+			}
+			earliest = max(earliest, part.View.UsableMs)
+		}
+	}
+	p.plan.EarliestUsableMs = earliest
+}
+
+// warnOfSource says what an attachment does not take over, and how long it lasts.
+func (p *attachPlanner) warnOfSource() {
+	if len(p.topics) == 0 {
+		return
+	}
+	snapshot := p.latestSnapshot()
+	if snapshot == nil {
+		p.warn(newFinding("no-snapshot"), "the store has no intact snapshot, so only topics with objects are attached")
+	} else if hasACLs(snapshot) && p.img.Access().ACLs.Len() == 0 {
+		p.warn(newFinding("acls-are-left-out"), "the source has ACLs and this cluster has none: its clients read every attached topic with its rights to the store")
+	}
+	if slices.ContainsFunc(p.backups, func(b backup.Backup) bool { return len(b.Damaged) > 0 }) {
+		p.warn(newFinding("earlier-backup-is-used"), "some of the source's snapshots or group offsets cannot be read, so topics or offsets may be missing or older")
+	}
+	if p.AsOfMs != 0 {
+		p.warn(newFinding("view-lasts-for-the-window"), "this view lasts only until its time plus the source's remote.recovery.window.ms, after which the source may delete its objects. "+
+			"To keep it, attach to a copy that `strandline tier move` has made")
+	}
+}
+
+func hasACLs(s *backup.Snapshot) bool {
+	if len(s.Access) == 0 {
+		return false
+	}
+	rows, _ := access.Import(s.Access) // the rows are not copied, so damage to them only costs this warning
+	tables, _ := access.Tables{}.Apply(rows)
+	return tables.ACLs.Len() > 0
+}
+
+// timeText formats a time so that --as-of takes it back unchanged.
+func timeText(unixMillis int64) string {
+	return time.UnixMilli(unixMillis).UTC().Format(time.RFC3339Nano)
+}
+
+// ModeText describes how a topic is attached, as in "frozen at 2026-12-30T09:00:00Z".
+func ModeText(mode config.AttachMode, asOfMs int64) string {
+	if asOfMs == 0 {
+		return string(mode)
+	}
+	return string(mode) + " at " + timeText(asOfMs)
+}

@@ -1,0 +1,86 @@
+package recovery
+
+import (
+	"errors"
+	"strconv"
+	"strings"
+	"time"
+
+	"strandline/internal/cluster"
+	"strandline/metadata/config"
+)
+
+// AttachPath is the path of the action of `tier attach`.
+const AttachPath = "/tier/attach"
+
+// PlanView says what an attachment has chosen for one partition.
+type PlanView struct {
+	// ManifestMs is when the chosen manifest was created, or 0 if nothing had been uploaded.
+	ManifestMs int64 `json:"manifestMs"`
+	// NewestMs is the highest record timestamp, or -1.
+	NewestMs int64 `json:"newestMs"`
+	// SourceStart is the source's present log start offset. For a deleted topic it is the end of the uploads.
+	SourceStart cluster.Offset `json:"sourceStartOffset"`
+	// Lost says that the partition cannot be served. UsableMs is then the earliest later time that can, or 0.
+	Lost     bool            `json:"lost,omitempty"`
+	UsableMs int64           `json:"usableMs,omitempty"`
+	Missing  *MissingOffsets `json:"missing,omitempty"`
+}
+
+// MissingOffsets are the offsets from From up to, and not including, To, which neither the view nor the source has.
+type MissingOffsets struct {
+	From cluster.Offset `json:"from"`
+	To   cluster.Offset `json:"to"`
+	// LaterMs is a later time whose view has some of them, or 0.
+	LaterMs int64 `json:"laterMs,omitempty"`
+}
+
+// ListingCost is what following costs while the source is idle.
+type ListingCost struct {
+	Partitions       int     `json:"partitions"`
+	RequestsPerMonth int64   `json:"requestsPerMonth"`
+	CostPerMonth     float64 `json:"costPerMonth"`
+}
+
+func listingCostOf(partitions int, b config.Broker) *ListingCost {
+	const month = 30 * 24 * time.Hour
+	requests := int64(partitions) * int64(month/b.TierAttachEvery)
+	return &ListingCost{Partitions: partitions, RequestsPerMonth: requests, CostPerMonth: float64(requests) / 1000 * b.Store.Prices["list"]}
+}
+
+// LossRefusal says why an attachment with losses is refused, and names the remedies.
+func (p *Plan) LossRefusal() string {
+	const remedy = "--accept-loss leaves those partitions empty"
+	if p.AsOfMs == 0 {
+		return "the store cannot serve all that the plan names. Put the objects back, or " + remedy
+	}
+	text := "the store cannot serve every partition as of " + timeText(p.AsOfMs) + ", because the source keeps earlier states only for its remote.recovery.window.ms. "
+	if p.EarliestUsableMs != 0 {
+		text += "The earliest usable time is " + timeText(p.EarliestUsableMs) + ", and it keeps moving while the source runs. "
+	}
+	return text + remedy
+}
+
+// lossError refuses an attachment with losses. It names no topic, so any caller may see it.
+type lossError struct{ plan *Plan }
+
+func (e lossError) Error() string { return "nothing was attached: " + e.plan.LossRefusal() }
+
+func (lossError) Is(target error) bool { return target == errDataLossNotAccepted }
+
+// ParseAsOf returns the time of --as-of in milliseconds since 1970. It takes RFC 3339, or @ and milliseconds.
+func ParseAsOf(text string) (int64, error) {
+	var ms int64
+	if digits, ok := strings.CutPrefix(text, "@"); ok {
+		ms, _ = strconv.ParseInt(digits, 10, 64)
+	} else if at, err := time.Parse(time.RFC3339, text); err == nil {
+		ms = at.UnixMilli()
+	}
+	switch {
+	case ms <= 0:
+		return 0, errors.New("want a time with a zone, such as 2026-12-30T09:00:00Z, or @ and milliseconds since 1970")
+	case ms < 1e10:
+		return 0, errors.New("that is in 1970; after @, the unit is milliseconds")
+	}
+	return ms, nil
+}

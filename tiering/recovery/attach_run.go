@@ -1,0 +1,212 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+
+	"strandline/internal/cluster"
+	"strandline/metadata/config"
+	"strandline/metadata/request"
+	"strandline/tiering/backup"
+	"strandline/tiering/location"
+	"strandline/tiering/manifest"
+)
+
+var errNotAttached = errors.New("this broker has no " + config.AttachURLKey + "; start a new cluster with that key set to the source's remote.store.url")
+
+// runAttach plans an attachment, and carries it out if the request says so. It is a recovery without the takeover.
+func (s *Service) runAttach(ctx context.Context, j *job) (*Plan, error) {
+	if j.AsOfMs > s.cfg.Now().UnixMilli() {
+		return nil, fmt.Errorf("--as-of %s is in the future; leave it out to follow the source", timeText(j.AsOfMs))
+	}
+	if err := s.cfg.CatchUp(ctx); err != nil {
+		return nil, err
+	}
+	img := s.cfg.Metadata.Image()
+	owner, err := location.ReadSource(ctx, s.cfg.Store, img.ClusterID(), img.AttachedLocation(), attemptTimeout)
+	if err != nil {
+		return nil, err
+	}
+	source, err := s.scanSource(ctx, j, owner)
+	if err != nil {
+		return nil, err
+	}
+	p := newAttachPlan(source, j.Request, s.cfg.Broker, s.cfg.Store.Location())
+	if err := s.cfg.StoresDiffer(); err != nil {
+		p.addObstacle(newFinding("brokers-have-different-stores"), "%v", err)
+	}
+	if err := p.obstacleError(); err != nil || !j.Execute {
+		return &p.plan, err
+	}
+	if len(p.plan.Lost) > 0 && !j.AcceptLoss {
+		return &p.plan, lossError{&p.plan}
+	}
+	if err := s.applyAttachment(ctx, j, p); err != nil {
+		return &p.plan, fmt.Errorf("the attachment is incomplete; run the command again to continue: %w", err)
+	}
+	return &p.plan, nil
+}
+
+// sourceScan holds the input of an attachment's plan.
+type sourceScan struct {
+	*storeScan
+	choices     map[cluster.TopicPartition]*viewChoice
+	deletedHere map[cluster.TopicID]bool
+}
+
+// scanSource reads the source's backups, and chooses a manifest for each partition that the request may concern.
+func (s *Service) scanSource(ctx context.Context, j *job, owner location.Owner) (*sourceScan, error) {
+	j.beginStep("listing the store", 0)
+	w := s.writer(owner)
+	v := &sourceScan{storeScan: s.newStoreScan(owner), choices: map[cluster.TopicPartition]*viewChoice{}, deletedHere: map[cluster.TopicID]bool{}}
+	both, bothCtx := errgroup.WithContext(ctx)
+	both.Go(func() error { return v.list(bothCtx, w, j) })
+	both.Go(func() (err error) {
+		v.backups, err = backup.Read(bothCtx, w.Store, w.Layout)
+		return err
+	})
+	if err := both.Wait(); err != nil {
+		return nil, err
+	}
+	v.img, v.now = s.cfg.Metadata.Image(), s.cfg.Now()
+	for _, d := range s.cfg.Metadata.Catalog().DeletedTopics() {
+		v.deletedHere[d.Topic] = true
+	}
+	j.beginStep("reading manifests", 0)
+	return v, v.chooseViews(ctx, w, j)
+}
+
+func (v *sourceScan) chooseViews(ctx context.Context, w manifest.Writer, j *job) error {
+	names := map[cluster.TopicID]string{}
+	if snapshot := v.latestSnapshot(); snapshot != nil {
+		for _, t := range snapshot.Topics {
+			names[cluster.TopicID(t.ID)] = t.Name
+		}
+	}
+	var mu sync.Mutex
+	reads, ctx := errgroup.WithContext(ctx)
+	reads.SetLimit(concurrentPartitionsMax)
+	for id, partitions := range v.topics {
+		name, known := names[id]
+		if known && !j.concerns(name, id) {
+			continue
+		}
+		for _, p := range partitions {
+			reads.Go(func() error {
+				defer j.advance(0, 0)
+				c, err := chooseView(ctx, w, &p.storedPartition, j.asOfFor(name))
+				if err == nil && c.present != nil && j.asOfFor(c.present.TopicName) != j.asOfFor(name) { // the snapshot lacks the schemas
+					c, err = chooseView(ctx, w, &p.storedPartition, j.asOfFor(c.present.TopicName))
+				}
+				if err != nil {
+					return err
+				}
+				p.manifest, p.final = c.present, c.final
+				if c.view != nil {
+					p.start, p.end = c.view.Start, c.view.End
+					if p.manifest == nil {
+						p.manifest = c.view.Manifest
+					}
+				}
+				mu.Lock()
+				defer mu.Unlock()
+				v.choices[p.tp] = c
+				return nil
+			})
+		}
+	}
+	return reads.Wait()
+}
+
+// latestSnapshot returns the snapshot of the store's latest owner that has one, or nil.
+func (v *storeScan) latestSnapshot() *backup.Snapshot {
+	for _, b := range v.backups {
+		if b.Snapshot != nil {
+			return b.Snapshot
+		}
+	}
+	return nil
+}
+
+// applyAttachment carries a plan out. The topics get their leaders last, and until then another run finishes them (V9).
+func (s *Service) applyAttachment(ctx context.Context, j *job, p *attachPlanner) error {
+	if len(p.topics) == 0 {
+		return nil
+	}
+	create := request.AttachTopics{Location: p.owner.LocationID}
+	ease := request.EaseHolds{To: cluster.NoHold}
+	var total int64
+	for _, t := range p.topics {
+		create.Topics = append(create.Topics, request.AttachedTopic{
+			ID: t.ID, Name: t.Name, Partitions: t.Partitions, Configs: t.Configs, Mode: string(p.modeFor(t.Name)), AsOfMs: p.asOfFor(t.Name),
+		})
+		ease.Topics = append(ease.Topics, t.ID)
+	}
+	for _, t := range p.plan.Topics {
+		for _, part := range t.Partitions {
+			total += part.Bytes
+		}
+	}
+	j.beginStep("attaching", total)
+	for _, req := range []request.Request{create, p.counters} {
+		if _, err := s.submit(ctx, req); err != nil {
+			return err
+		}
+	}
+	if err := s.cfg.CatchUp(ctx); err != nil {
+		return err
+	}
+	s.hook("attach.created")
+	work, workCtx := errgroup.WithContext(ctx)
+	work.SetLimit(concurrentPartitionsMax)
+	for _, t := range p.topics {
+		for n := range t.Partitions {
+			work.Go(func() error {
+				tp := cluster.TopicPartition{Topic: t.ID, Partition: n}
+				if err := s.attachPartition(workCtx, j, tp, p.choice(tp), p.modeFor(t.Name)); err != nil {
+					return fmt.Errorf("%s-%d: %w", t.Name, n, err)
+				}
+				return nil
+			})
+		}
+	}
+	s.restoreGroups(workCtx, work, j, p.planner)
+	if err := work.Wait(); err != nil {
+		return err
+	}
+	s.hook("attach.restored")
+	if _, err := s.submit(ctx, ease); err != nil {
+		return err
+	}
+	s.cfg.Logger.Info("topics were attached", "store", p.plan.Store, "mode", p.plan.Mode, "topics", len(p.topics), "groups", p.plan.Groups, "losses", len(p.plan.Lost))
+	return s.cfg.CatchUp(ctx)
+}
+
+func (s *Service) attachPartition(ctx context.Context, j *job, tp cluster.TopicPartition, c *viewChoice, mode config.AttachMode) error {
+	retriable := func(err error) bool {
+		return isControllerChange(err) || errors.Is(err, request.ErrInvalidSegmentState) || errors.Is(err, request.ErrFencedLeaderEpoch)
+	}
+	err := retry(ctx, retriable, func(ctx context.Context) error {
+		sum, _ := s.cfg.Metadata.Catalog().Summary(tp)
+		view := c.view
+		if view == nil && mode == config.AttachFollowed {
+			return nil
+		} else if view == nil { // an interrupted run may have listed a part of what is lost now
+			view = &View{Start: sum.RemoteEnd, End: sum.RemoteEnd}
+		}
+		_, err := AdoptView(ctx, s.cfg.Store, s.cfg.Metadata, tp, sum.Generation, view)
+		if retriable(err) {
+			_ = s.cfg.CatchUp(ctx) // if this fails, the next attempt does too
+		}
+		return err
+	})
+	if err == nil && c.view != nil {
+		j.advance(int64(len(c.view.Segments)), segmentChain{segments: c.view.Segments}.bytes())
+	}
+	s.hook("attach.partition")
+	return err
+}

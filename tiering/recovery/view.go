@@ -1,0 +1,68 @@
+package recovery
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"strandline/internal/cluster"
+	"strandline/metadata/catalog"
+	"strandline/metadata/request"
+	"strandline/tiering/manifest"
+)
+
+// View is the list of objects in one manifest of another cluster, after it was checked (A8).
+type View struct {
+	Manifest *manifest.Manifest
+	// Start and End are the offsets that an attached partition serves. The segments cover them without a gap.
+	Start, End cluster.Offset
+	Segments   []request.RestoredSegment
+}
+
+// ReadView reads the list of a manifest that w.Read has returned. It adopts no footer, because the source may yet abandon
+// such an upload.
+func ReadView(ctx context.Context, w manifest.Writer, m *manifest.Manifest) (*View, error) {
+	damaged := func(format string, args ...any) error {
+		return &manifest.CorruptError{Key: w.Layout.ManifestKey(m.Partition, m.Version), Reason: fmt.Sprintf(format, args...)}
+	}
+	stored := storedPartition{tp: m.Partition, summary: catalog.NewSummary()}
+	if err := stored.addManifestSegments(ctx, w, m); err != nil {
+		return nil, err
+	}
+	// A manifest's list is read after its offsets, so retention and uploads may have moved on in between.
+	v := &View{Manifest: m, Start: max(m.LogStart, m.LiveStart)}
+	for key, c := range stored.found {
+		if !strings.HasSuffix(key, c.ID.String()+manifest.SegmentSuffix) {
+			return nil, damaged("it names %q, which is not the object of segment %s", key, c.ID)
+		}
+		if c.End > v.Start {
+			v.Segments = append(v.Segments, c.RestoredSegment)
+		}
+	}
+	slices.SortFunc(v.Segments, func(a, b request.RestoredSegment) int { return cmp.Compare(a.Base, b.Base) })
+	v.End = v.Start
+	epoch := cluster.NoLeaderEpoch
+	for i, s := range v.Segments {
+		switch o := s.Object; {
+		case s.Base > v.End || s.Base < v.End && i > 0:
+			return nil, damaged("a segment with the offsets [%d, %d) follows offset %d", s.Base, s.End, v.End)
+		case o.FirstEpoch < epoch || catalog.CheckObject(s.ID, o, manifest.EpochMax) != nil:
+			return nil, damaged("the sizes or leader epochs of segment %s are impossible", s.ID)
+		}
+		v.End, epoch = s.End, s.Object.LastEpoch
+	}
+	if v.End < m.RemoteEnd {
+		return nil, damaged("its segments end at offset %d, not at %d", v.End, m.RemoteEnd)
+	}
+	return v, nil
+}
+
+// lastEpoch returns the highest leader epoch of the view's batches, or NoLeaderEpoch.
+func (v *View) lastEpoch() cluster.LeaderEpoch {
+	if len(v.Segments) == 0 {
+		return cluster.NoLeaderEpoch
+	}
+	return v.Segments[len(v.Segments)-1].Object.LastEpoch
+}

@@ -1,0 +1,134 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sort"
+
+	"strandline/broker/storage/leaderepoch"
+	"strandline/internal/cluster"
+	"strandline/metadata/catalog"
+	"strandline/metadata/command"
+	"strandline/metadata/request"
+	"strandline/metadata/watch"
+	"strandline/tiering/objstore"
+	"strandline/tiering/segmentobject"
+)
+
+const (
+	// adoptionBytesMax bounds the segments of one request, so that its record fits a command.
+	adoptionBytesMax = command.RecordsMaxBytes - 1024
+	// segmentRecordBytesMax bounds the encoded size of a segment, apart from its key and location.
+	segmentRecordBytesMax = 200
+)
+
+// ErrSourceDiffers means that a manifest does not continue what an attached partition has served.
+var ErrSourceDiffers = errors.New("the source no longer has the records that were served here; attach it in a new cluster")
+
+// AdoptView makes an attached partition list the objects of a view (A3), and returns the catalog's new generation.
+//
+// generation is the catalog's from before the view's manifest was listed. If the catalog has changed since, it may hold a later
+// manifest, and AdoptView fails with request.ErrInvalidSegmentState.
+func AdoptView(ctx context.Context, store objstore.Store, meta watch.Watch, tp cluster.TopicPartition, generation int64, v *View) (int64, error) {
+	sum, ours, err := meta.Catalog().Snapshot(tp, 0)
+	if err != nil {
+		return 0, err
+	}
+	if sum.Generation != generation {
+		return 0, request.Refuse(request.ErrInvalidSegmentState, "the list of objects has changed meanwhile")
+	}
+	if err := checkViewContinues(ctx, store, sum, ours, v); err != nil {
+		return 0, err
+	}
+	requests, err := adoptionRequests(sum, ours, v)
+	if err != nil {
+		return 0, err
+	}
+	_, state, ok := meta.Image().Partition(tp)
+	if !ok {
+		return 0, request.Refuse(request.ErrUnknownTopicID, "the topic was deleted in this cluster")
+	}
+	epoch := state.LeaderEpoch
+	if v.lastEpoch() >= epoch { // only then, because a new leader epoch is an election (A5)
+		epoch = v.lastEpoch() + leaderEpochGap
+		if _, err := meta.Submit(ctx, request.RaiseCounters{LeaderEpochs: map[cluster.TopicPartition]cluster.LeaderEpoch{tp: epoch}}); err != nil {
+			return 0, err
+		}
+	}
+	for _, r := range requests {
+		r.Partition = tp
+		r.LeaderEpoch = epoch
+		r.Generation = generation
+		if _, err := meta.Submit(ctx, r); err != nil {
+			return 0, err
+		}
+		generation++
+	}
+	return generation, nil
+}
+
+// checkViewContinues requires that a view does not end before our list, and that our last offset has expired there or has the
+// same leader epoch. Two logs with the same epoch at an offset are the same up to it (I3).
+func checkViewContinues(ctx context.Context, store objstore.Store, sum catalog.Summary, ours []catalog.Segment, v *View) error {
+	if v.End < sum.RemoteEnd {
+		return fmt.Errorf("its manifest ends at offset %d, and this partition at %d: %w", v.End, sum.RemoteEnd, ErrSourceDiffers)
+	}
+	if len(ours) == 0 || sum.RemoteEnd <= v.Start {
+		return nil
+	}
+	last := sum.RemoteEnd - 1
+	theirs := v.Segments[sort.Search(len(v.Segments), func(i int) bool { return v.Segments[i].End > last })]
+	epoch := theirs.Object.LastEpoch
+	if theirs.End > sum.RemoteEnd && theirs.Object.FirstEpoch != epoch { // the source has merged objects across our end
+		index, err := segmentobject.ReadIndex(ctx, store, theirs.Key, theirs.Object)
+		if err != nil {
+			return err
+		}
+		epoch, _ = leaderepoch.FromEntries(index.Epochs()).EpochAt(last)
+	}
+	if epoch != sum.LastEpoch {
+		return fmt.Errorf("offset %d has leader epoch %d there, and %d here: %w", last, epoch, sum.LastEpoch, ErrSourceDiffers)
+	}
+	return nil
+}
+
+// adoptionRequests returns the requests that turn our list into a view's, without their partition, epoch and generation. It
+// compares objects by id, because the source's generations can repeat after a recovery.
+//
+// A difference that is too large for one command goes in by rising offsets, cut where both lists have a boundary. A tombstone or
+// marker follows the records that it ends, so no reader finds those records after it has gone.
+func adoptionRequests(sum catalog.Summary, ours []catalog.Segment, v *View) ([]request.AdoptObjects, error) {
+	start := max(sum.LogStart, v.Start)
+	byEnd := make(map[cluster.Offset]catalog.Segment, len(ours))
+	for _, s := range ours {
+		byEnd[s.End] = s
+	}
+	added := slices.DeleteFunc(slices.Clone(v.Segments), func(s request.RestoredSegment) bool {
+		have := byEnd[s.End]
+		return s.End <= start || have.ID == s.ID && have.Base == s.Base
+	})
+	if len(added) == 0 && start == sum.LogStart {
+		return nil, nil
+	}
+	var requests []request.AdoptObjects
+	for end := max(sum.RemoteEnd, start); len(added) > 0 || len(requests) == 0; {
+		cut, size := 0, 0
+		for i, s := range added {
+			if size += segmentRecordBytesMax + len(s.Key) + len(s.Location); size > adoptionBytesMax {
+				break
+			}
+			if _, shared := byEnd[s.End]; shared || s.End >= sum.RemoteEnd {
+				cut = i + 1
+				end = max(end, s.End)
+			}
+		}
+		if cut == 0 && len(added) > 0 {
+			return nil, fmt.Errorf("it has cut the offsets from %d on into too many other objects: %w", added[0].Base, ErrSourceDiffers)
+		}
+		requests = append(requests, request.AdoptObjects{LogStart: start, RemoteEnd: end, Segments: added[:cut]})
+		added = added[cut:]
+	}
+	return requests, nil
+}

@@ -1,0 +1,247 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sort"
+
+	"strandline/internal/cluster"
+	"strandline/tiering/manifest"
+	"strandline/tiering/objstore"
+	"strandline/tiering/segmentobject"
+)
+
+// listingsMax bounds how often a partition's manifests are listed because a running source has replaced them.
+const listingsMax = 5
+
+// viewChoice is what the source's store has of one partition for an attachment.
+type viewChoice struct {
+	// view is nil if nothing had been uploaded, or if the partition is lost.
+	view *View
+	// lost says why the partition cannot be served, and usableMs is the earliest later time that can, or 0.
+	lost     error
+	usableMs int64
+	// present is the latest manifest with objects, and final the one that marks the topic's deletion. Either may be nil.
+	present, final *manifest.Manifest
+	// later is a later manifest with offsets that the view lacks, or nil. It reaches furthest without a gap after the view.
+	later *manifest.Manifest
+}
+
+// end returns the offset after the chosen records.
+func (c *viewChoice) end() cluster.Offset {
+	if c.view == nil {
+		return 0
+	}
+	return c.view.End
+}
+
+// history searches the manifests of one partition of the source.
+type history struct {
+	w      manifest.Writer
+	sizes  map[string]int64 // of the objects that a listing has shown
+	listed []manifest.ListedManifest
+	read   map[string]*manifest.Manifest // by key; nil for a damaged one
+	damage map[string]error
+	// failure is the first error of the store in a search. A missing manifest counts as one.
+	failure error
+}
+
+func isUnreadable(err error) bool {
+	return errors.Is(err, manifest.ErrCorrupt) || errors.Is(err, manifest.ErrVersion) || errors.Is(err, segmentobject.ErrCorrupt)
+}
+
+// chooseView selects the newest manifest that was created at or before a time, or the newest of all if asOfMs is 0. A running
+// source deletes manifests at any moment, so an absence counts only once another listing agrees.
+func chooseView(ctx context.Context, w manifest.Writer, p *storedPartition, asOfMs int64) (*viewChoice, error) {
+	h := &history{w: w, sizes: p.sizes, read: map[string]*manifest.Manifest{}, damage: map[string]error{}}
+	for _, key := range slices.Sorted(maps.Keys(p.sizes)) {
+		if version, ok := w.Layout.ParseManifestKey(p.tp, key); ok {
+			h.listed = append(h.listed, manifest.ListedManifest{Key: key, Version: version})
+		}
+	}
+	for listings := 1; ; listings++ {
+		h.failure = nil
+		c := h.choose(ctx, asOfMs)
+		if h.failure != nil && !errors.Is(h.failure, objstore.ErrNotFound) {
+			return nil, h.failure
+		}
+		if h.failure == nil && c.lost == nil && (len(h.listed) > 0 || len(h.sizes) == 0) {
+			return c, nil
+		}
+		again, err := w.List(ctx, p.tp)
+		if err != nil {
+			return nil, err
+		}
+		if listings == listingsMax || slices.EqualFunc(again, h.listed, func(a, b manifest.ListedManifest) bool { return a.Key == b.Key }) {
+			return c, h.failure
+		}
+		h.listed = again
+	}
+}
+
+// manifest returns the i-th listed manifest, or nil if it is damaged or the store has failed.
+func (h *history) manifest(ctx context.Context, i int) *manifest.Manifest {
+	key := h.listed[i].Key
+	if m, known := h.read[key]; known || h.failure != nil {
+		return m
+	}
+	m, err := h.w.Read(ctx, key)
+	if err != nil && !isUnreadable(err) {
+		h.failure = err
+		return nil
+	}
+	h.read[key], h.damage[key] = m, err
+	return m
+}
+
+// search bisects the manifests in [from, to) for the first that is past. A damaged manifest counts like the next intact one.
+func (h *history) search(ctx context.Context, from, to int, past func(*manifest.Manifest) bool) int {
+	isPast := func(i int) bool {
+		for ; i < to; i++ {
+			if m := h.manifest(ctx, i); m != nil {
+				return past(m)
+			}
+		}
+		return true
+	}
+	if from == to || !isPast(to-1) {
+		return to
+	}
+	return from + sort.Search(to-from, func(i int) bool { return isPast(from + i) })
+}
+
+func (h *history) choose(ctx context.Context, asOfMs int64) *viewChoice {
+	c, count := &viewChoice{}, len(h.listed)
+	for ; count > 0; count-- {
+		m := h.manifest(ctx, count-1)
+		if m == nil || !m.Deleted {
+			c.present = m
+			break
+		}
+		c.final = m
+	}
+	next := count
+	if asOfMs != 0 {
+		next = h.search(ctx, 0, count, func(m *manifest.Manifest) bool { return m.CreatedMs > asOfMs })
+	}
+	switch {
+	case next < count && h.manifest(ctx, next) == nil:
+		c.lost = h.damage[h.listed[next].Key] // it may be the one that was wanted
+	case next > 0:
+		c.view, c.lost = h.servableView(ctx, next-1)
+	case count > 0:
+		c.lost = h.checkNothingWasUploaded(ctx, asOfMs)
+	case c.final != nil && c.final.RemoteEnd > 0:
+		c.lost = errors.New("the topic was deleted, and its manifests are gone")
+	}
+	if h.failure != nil {
+		return c
+	}
+	if c.lost != nil {
+		c.usableMs = h.earliestUsableTime(ctx, next, count)
+		return c
+	}
+	end := c.end()
+	beyond := h.search(ctx, next, count, func(m *manifest.Manifest) bool { return m.LogStart > end })
+	for i := max(next, beyond-1); i < min(count, beyond+1) && c.later == nil; i++ {
+		if m := h.manifest(ctx, i); m != nil && m.RemoteEnd > max(end, m.LogStart) {
+			c.later = m
+		}
+	}
+	return c
+}
+
+// servableView returns the view of the i-th manifest, or why it cannot be served.
+func (h *history) servableView(ctx context.Context, i int) (_ *View, lost error) {
+	m := h.manifest(ctx, i)
+	if m == nil {
+		return nil, h.damage[h.listed[i].Key]
+	}
+	if m.Deleted {
+		return nil, errors.New("the topic was deleted at that time")
+	}
+	if i+1 < len(h.listed) && h.listed[i+1].Sequence != m.Sequence+1 && h.listed[i+1].Sequence != 1 {
+		return nil, fmt.Errorf("the manifests between %s and %s are gone", m.Version, h.listed[i+1].Version)
+	}
+	v, err := ReadView(ctx, h.w, m)
+	if err == nil {
+		err = h.checkObjectsExist(ctx, v)
+	}
+	if err != nil {
+		return nil, h.asLoss(err)
+	}
+	return v, nil
+}
+
+// asLoss returns an error that says that an object is damaged or gone. It records any other error as the search's failure.
+func (h *history) asLoss(err error) error {
+	if !isUnreadable(err) && !errors.Is(err, objstore.ErrNotFound) {
+		h.failure = err
+	}
+	return err
+}
+
+// checkObjectsExist asks the store about the objects that the listing lacks, since the manifest may be later than the listing.
+func (h *history) checkObjectsExist(ctx context.Context, v *View) error {
+	for _, s := range v.Segments {
+		size, listed := h.sizes[s.Key]
+		if !listed {
+			info, err := h.w.Store.Head(ctx, s.Key)
+			if err != nil {
+				return fmt.Errorf("the object with offsets %d to %d: %w", s.Base, s.End-1, err)
+			}
+			size = info.Bytes
+		}
+		if size != s.Object.ObjectBytes {
+			return fmt.Errorf("%q has %d bytes in place of %d: %w", s.Key, size, s.Object.ObjectBytes, segmentobject.ErrCorrupt)
+		}
+	}
+	return nil
+}
+
+// checkNothingWasUploaded is for a time before all manifests. It returns nil if the oldest one still has the partition's first
+// object, and that is later too.
+func (h *history) checkNothingWasUploaded(ctx context.Context, asOfMs int64) (lost error) {
+	lost = errors.New("all its manifests are later")
+	m := h.manifest(ctx, 0)
+	if m == nil || m.LogStart > 0 || m.Generation > 0 {
+		return lost
+	}
+	v, err := ReadView(ctx, h.w, m)
+	if err != nil {
+		return h.asLoss(err)
+	}
+	if v.Start > 0 {
+		return lost
+	}
+	if len(v.Segments) == 0 {
+		return nil
+	}
+	first, err := segmentobject.ReadIndex(ctx, h.w.Store, v.Segments[0].Key, v.Segments[0].Object)
+	if err != nil {
+		return h.asLoss(err)
+	}
+	if first.Footer().Created.UnixMilli() <= asOfMs {
+		return lost
+	}
+	return nil
+}
+
+// earliestUsableTime returns when the first servable manifest in [from, to) was created, or 0. The source deletes the oldest
+// objects first, so it bisects.
+func (h *history) earliestUsableTime(ctx context.Context, from, to int) int64 {
+	usable := from + sort.Search(to-from, func(i int) bool {
+		v, _ := h.servableView(ctx, from+i)
+		if errors.Is(h.failure, objstore.ErrNotFound) {
+			h.failure = nil // the window has just passed this manifest
+		}
+		return v != nil
+	})
+	if usable == to {
+		return 0
+	}
+	return h.manifest(ctx, usable).CreatedMs
+}

@@ -1,0 +1,331 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/internal/cluster"
+	"strandline/metadata/catalog"
+	"strandline/metadata/command"
+	"strandline/metadata/request"
+	"strandline/tiering/manifest"
+	"strandline/tiering/objstore"
+	"strandline/tiering/objstore/drivers"
+)
+
+// sourceStore is the store of a source with one partition. Its objects have the right sizes, and no content.
+type sourceStore struct {
+	t  testing.TB
+	w  manifest.Writer
+	tp cluster.TopicPartition
+}
+
+func newSourceStore(t testing.TB) *sourceStore {
+	store, err := drivers.Open(context.Background(), drivers.Config{URL: "mem:"})
+	require.NoError(t, err)
+	w := manifest.Writer{Store: store, Layout: manifest.Layout{Store: store.Location(), Location: "loc"}}
+	return &sourceStore{t, w, cluster.TopicPartition{Topic: idOf("t")}}
+}
+
+func (s *sourceStore) put(key string, data []byte) {
+	_, err := s.w.Store.Put(context.Background(), key, objstore.NewBytesBody(data), objstore.PutOptions{})
+	require.NoError(s.t, err)
+}
+
+func (s *sourceStore) segment(base, end cluster.Offset) manifest.Segment {
+	id := cluster.SegmentID(cluster.NewUUID())
+	seg := manifest.Segment{
+		ID: id, Base: base, End: end, Key: s.w.Layout.SegmentKey(s.tp, base, id),
+		Object: request.ObjectSummary{ObjectBytes: 3, SegmentBytes: 1, IndexPosition: 1, IndexBytes: 1, FooterBytes: 1, MaxTimestamp: int64(end)},
+	}
+	s.put(seg.Key, []byte("seg"))
+	return seg
+}
+
+func (s *sourceStore) manifestOf(sequence uint64, createdMs int64, segments ...manifest.Segment) *manifest.Manifest {
+	return &manifest.Manifest{
+		TopicName: "t", Partition: s.tp, PartitionCount: 1, Version: manifest.Version{Sequence: sequence}, CreatedMs: createdMs,
+		LogStart: segments[0].Base, LiveStart: segments[0].Base, RemoteEnd: segments[len(segments)-1].End, Segments: segments,
+	}
+}
+
+func (s *sourceStore) write(m *manifest.Manifest) string {
+	key := s.w.Layout.ManifestKey(s.tp, m.Version)
+	s.put(key, m.Encode())
+	return key
+}
+
+func (s *sourceStore) listing() *storedPartition {
+	p := &storedPartition{tp: s.tp, sizes: map[string]int64{}}
+	for info, err := range s.w.Store.List(context.Background(), s.w.Layout.PartitionPrefix(s.tp), "") {
+		require.NoError(s.t, err)
+		p.sizes[info.Key] = info.Bytes
+	}
+	return p
+}
+
+func (s *sourceStore) choose(asOfMs int64) *viewChoice {
+	c, err := chooseView(context.Background(), s.w, s.listing(), asOfMs)
+	require.NoError(s.t, err)
+	return c
+}
+
+// withRetention writes ten manifests at the times 100, 200 and so on. Each adds ten offsets, and keeps thirty.
+func (s *sourceStore) withRetention() (segments []manifest.Segment, keys []string) {
+	for i := range 10 {
+		segments = append(segments, s.segment(cluster.Offset(10+10*i), cluster.Offset(20+10*i)))
+		keys = append(keys, s.write(s.manifestOf(uint64(i+1), int64(100*(i+1)), segments[max(0, i-2):]...)))
+	}
+	return segments, keys
+}
+
+func TestAViewIsTheNewestManifestOfItsTime(t *testing.T) {
+	s := newSourceStore(t)
+	s.withRetention()
+	for asOf, end := range map[int64]cluster.Offset{100: 20, 199: 20, 200: 30, 550: 60, 1000: 110, 5000: 110, 0: 110} {
+		c := s.choose(asOf)
+		require.NoError(t, c.lost)
+		require.Equal(t, end, c.view.End, "as of %d", asOf)
+		require.EqualValues(t, 80, c.present.LogStart)
+	}
+	require.EqualValues(t, 500, s.choose(200).later.CreatedMs, "the last manifest that still has offset 30")
+	require.Nil(t, s.choose(1000).later)
+}
+
+func TestATimeThatCannotBeServedNamesTheEarliestThatCan(t *testing.T) {
+	for name, c := range map[string]struct {
+		harm         func(s *sourceStore, segments []manifest.Segment, keys []string) (remove []string)
+		asOf, usable int64
+	}{
+		"before all manifests": {func(*sourceStore, []manifest.Segment, []string) []string { return nil }, 99, 100},
+		"an object is gone":    {func(_ *sourceStore, s []manifest.Segment, _ []string) []string { return []string{s[0].Key, s[1].Key} }, 250, 500},
+		"a leftover":           {func(_ *sourceStore, _ []manifest.Segment, k []string) []string { return k[1:4] }, 350, 500},
+		"the next is damaged": {func(s *sourceStore, _ []manifest.Segment, k []string) []string {
+			s.put(k[3], []byte("damaged"))
+			return nil
+		}, 450, 500},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSourceStore(t)
+			segments, keys := s.withRetention()
+			require.NoError(t, s.w.Store.Delete(t.Context(), c.harm(s, segments, keys)...))
+			chosen := s.choose(c.asOf)
+			require.Error(t, chosen.lost)
+			require.Nil(t, chosen.view)
+			require.Equal(t, c.usable, chosen.usableMs)
+			require.NoError(t, s.choose(c.usable).lost)
+		})
+	}
+}
+
+func TestADeletionsManifestIsNeverAView(t *testing.T) {
+	s := newSourceStore(t)
+	s.withRetention()
+	s.write(&manifest.Manifest{Partition: s.tp, Version: manifest.Version{LeaderEpoch: math.MaxInt32, Sequence: 11}, CreatedMs: 1100, Deleted: true, RemoteEnd: 110})
+	c := s.choose(1050)
+	require.EqualValues(t, 110, c.view.End)
+	require.EqualValues(t, 1100, c.final.CreatedMs)
+	require.Zero(t, c.present.LeaderEpoch)
+}
+
+func TestAStaleListingIsNoLoss(t *testing.T) {
+	s := newSourceStore(t)
+	segments, keys := s.withRetention()
+	stale := s.listing()
+	s.write(s.manifestOf(11, 1100, segments[9], s.segment(110, 120)))
+	require.NoError(t, s.w.Store.Delete(t.Context(), keys...))
+	c, err := chooseView(t.Context(), s.w, stale, 0)
+	require.NoError(t, err)
+	require.EqualValues(t, 120, c.view.End)
+}
+
+func TestAManifestIsOutsideInput(t *testing.T) {
+	other := cluster.TopicPartition{Topic: idOf("other")}
+	for name, harm := range map[string]func(*sourceStore, *manifest.Manifest){
+		"a foreign key": func(s *sourceStore, m *manifest.Manifest) {
+			m.Segments[0].Key = s.w.Layout.SegmentKey(other, 0, m.Segments[0].ID)
+		},
+		"a key outside": func(_ *sourceStore, m *manifest.Manifest) {
+			m.Segments[0].Key = "owner/" + m.Segments[0].ID.String() + ".seg"
+		},
+		"a foreign run":      func(_ *sourceStore, m *manifest.Manifest) { m.Runs = []manifest.RunRef{{Key: "owner/1"}} },
+		"another id":         func(_ *sourceStore, m *manifest.Manifest) { m.Segments[0].ID = m.Segments[1].ID },
+		"another partition":  func(_ *sourceStore, m *manifest.Manifest) { m.Partition = other },
+		"a gap":              func(_ *sourceStore, m *manifest.Manifest) { m.Segments[1].Base++ },
+		"a gap at the start": func(_ *sourceStore, m *manifest.Manifest) { m.Segments[0].Base++ },
+		"a gap at the end":   func(_ *sourceStore, m *manifest.Manifest) { m.RemoteEnd++ },
+		"a huge epoch":       func(_ *sourceStore, m *manifest.Manifest) { m.Segments[1].Object.LastEpoch = math.MaxInt32 },
+		"a falling epoch":    func(_ *sourceStore, m *manifest.Manifest) { m.Segments[0].Object.LastEpoch = 1 },
+		"impossible sizes":   func(_ *sourceStore, m *manifest.Manifest) { m.Segments[0].Object.IndexBytes = 1 << 40 },
+		"a huge count":       func(_ *sourceStore, m *manifest.Manifest) { m.PartitionCount = math.MaxInt32 },
+		"a negative offset":  func(_ *sourceStore, m *manifest.Manifest) { m.LogStart = -5 },
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSourceStore(t)
+			m := s.manifestOf(1, 100, s.segment(0, 10), s.segment(10, 20))
+			harm(s, m)
+			s.write(m)
+			require.ErrorIs(t, s.choose(0).lost, manifest.ErrCorrupt)
+		})
+	}
+}
+
+// attachedList is the catalog of an attached partition.
+type attachedList struct {
+	t        testing.TB
+	sum      catalog.Summary
+	segments []catalog.Segment
+}
+
+func (l *attachedList) Segment(id cluster.SegmentID) (catalog.Segment, bool, error) {
+	if i := slices.IndexFunc(l.segments, func(s catalog.Segment) bool { return s.ID == id }); i >= 0 {
+		return l.segments[i], true, nil
+	}
+	return catalog.Segment{}, false, nil
+}
+
+func (l *attachedList) LiveAtOrBefore(o cluster.Offset) (found catalog.Segment, ok bool, _ error) {
+	for _, s := range l.segments {
+		if s.Base <= o {
+			found, ok = s, true
+		}
+	}
+	return found, ok, nil
+}
+
+func (l *attachedList) LiveFrom(o cluster.Offset) iter.Seq2[catalog.Segment, error] {
+	return func(yield func(catalog.Segment, error) bool) {
+		for _, s := range l.segments {
+			if s.Base >= o && !yield(s, nil) {
+				return
+			}
+		}
+	}
+}
+
+// adopt applies the requests for a view, and checks the list after each. It returns their number.
+func (l *attachedList) adopt(v *View) int {
+	requests, err := adoptionRequests(l.sum, l.segments, v)
+	require.NoError(l.t, err)
+	for _, r := range requests {
+		ev := catalog.AdoptedEvent{LeaderEpoch: manifest.EpochMax + 1, Generation: l.sum.Generation, LogStart: r.LogStart, RemoteEnd: r.RemoteEnd, Segments: r.Segments}
+		require.LessOrEqual(l.t, command.Size(command.SegmentChanged{Event: ev}), command.RecordsMaxBytes)
+		edit, err := catalog.Apply(catalog.Context{LeaderEpoch: ev.LeaderEpoch}, l.sum, l, ev)
+		require.NoError(l.t, err)
+		next := catalog.NewOverlay(l)
+		next.Add(edit)
+		var segments []catalog.Segment
+		for s := range next.LiveFrom(0) {
+			segments = append(segments, s)
+		}
+		l.sum, l.segments = edit.Summary, segments
+		require.EqualValues(l.t, len(segments), l.sum.LiveCount)
+		for i := 1; i < len(segments); i++ {
+			if a, b := segments[i-1], segments[i]; a.End != b.Base || b.PrefixMaxTimestamp < max(a.PrefixMaxTimestamp, b.Object.MaxTimestamp) {
+				l.t.Fatalf("%+v cannot follow %+v", b, a)
+			}
+		}
+	}
+	require.Equal(l.t, []cluster.Offset{v.Start, v.End}, []cluster.Offset{l.sum.LogStart, l.sum.RemoteEnd})
+	require.True(l.t, slices.EqualFunc(l.segments, v.Segments, func(a catalog.Segment, b request.RestoredSegment) bool { return a.SegmentSpan == b.SegmentSpan }))
+	return len(requests)
+}
+
+func viewSegment(base, end cluster.Offset, maxTimestamp int64) request.RestoredSegment {
+	return request.RestoredSegment{
+		SegmentSpan: request.SegmentSpan{ID: cluster.SegmentID(cluster.NewUUID()), Base: base, End: end, Location: "loc", Key: string(make([]byte, 900))},
+		Object:      request.ObjectSummary{ObjectBytes: 1, SegmentBytes: 1, IndexPosition: 1, MaxTimestamp: maxTimestamp},
+	}
+}
+
+func TestAListFollowsUploadsMergesAndRetention(t *testing.T) {
+	random, l, v := rand.New(rand.NewPCG(1, 2)), &attachedList{t: t, sum: catalog.NewSummary()}, &View{}
+	for range 2000 {
+		switch n := len(v.Segments); {
+		case n == 0 || random.IntN(2) == 0:
+			next := v.End + 1 + cluster.Offset(random.IntN(9))
+			v.Segments, v.End = append(v.Segments, viewSegment(v.End, next, random.Int64N(1000))), next
+		case random.IntN(6) == 0:
+			v.Start += cluster.Offset(random.IntN(25))
+			v.End = max(v.End, v.Start)
+			v.Segments = slices.DeleteFunc(v.Segments, func(s request.RestoredSegment) bool { return s.End <= v.Start })
+		default:
+			from := random.IntN(n)
+			to := min(n, from+1+random.IntN(2))
+			v.Segments = slices.Replace(v.Segments, from, to, viewSegment(v.Segments[from].Base, v.Segments[to-1].End, random.Int64N(1000)))
+		}
+		if random.IntN(3) == 0 {
+			require.LessOrEqual(t, l.adopt(v), 1, "a small change goes in at once")
+			require.Zero(t, l.adopt(v))
+		}
+	}
+}
+
+func TestALargeChangeIsCutAtCommonBoundaries(t *testing.T) {
+	cutEvery := func(step, shift cluster.Offset) *View {
+		v := &View{End: 6000}
+		for base, end := cluster.Offset(0), step+shift; base < v.End; base, end = end, end+step {
+			v.Segments = append(v.Segments, viewSegment(base, min(end, v.End), 0))
+		}
+		return v
+	}
+	l := &attachedList{t: t, sum: catalog.NewSummary()}
+	require.Greater(t, l.adopt(cutEvery(10, 0)), 1)
+	require.Greater(t, l.adopt(cutEvery(6, 0)), 1)
+	_, err := adoptionRequests(l.sum, l.segments, cutEvery(6, 1))
+	require.ErrorIs(t, err, ErrSourceDiffers)
+}
+
+func TestAViewMustContinueWhatWasServed(t *testing.T) {
+	l := &attachedList{t: t, sum: catalog.NewSummary()}
+	l.adopt(&View{End: 10, Segments: []request.RestoredSegment{viewSegment(0, 10, 0)}})
+	check := func(start, end cluster.Offset, epoch cluster.LeaderEpoch) error {
+		s := viewSegment(start, end, 0)
+		s.Object.FirstEpoch, s.Object.LastEpoch = epoch, epoch
+		return checkViewContinues(t.Context(), nil, l.sum, l.segments, &View{Start: start, End: end, Segments: []request.RestoredSegment{s}})
+	}
+	require.NoError(t, check(0, 15, 0))
+	require.NoError(t, check(10, 15, 1000), "our last offset has expired")
+	require.ErrorIs(t, check(0, 9, 0), ErrSourceDiffers)
+	require.ErrorIs(t, check(0, 10, 1000), ErrSourceDiffers)
+	require.ErrorIs(t, check(5, 15, 1000), ErrSourceDiffers)
+}
+
+// FuzzAView changes the fields of a manifest. Whatever passes as a view must be a list that the catalog takes.
+func FuzzAView(f *testing.F) {
+	f.Add(int64(0), int64(0), int64(20), int64(0), int64(10), int64(10), int32(0), int32(0), int64(0))
+	f.Add(int64(25), int64(20), int64(20), int64(0), int64(10), int64(10), int32(3), int32(2), int64(1))
+	f.Add(int64(5), int64(10), int64(10), int64(0), int64(10), int64(10), int32(-1), int32(7), int64(0))
+	f.Fuzz(func(t *testing.T, logStart, liveStart, remoteEnd, base, middle, second int64, firstEpoch, lastEpoch int32, generation int64) {
+		s := newSourceStore(t)
+		m := s.manifestOf(1, 100, s.segment(cluster.Offset(base), cluster.Offset(middle)), s.segment(cluster.Offset(second), cluster.Offset(second+10)))
+		m.LogStart, m.LiveStart = cluster.Offset(logStart), cluster.Offset(liveStart)
+		m.RemoteEnd, m.Generation = cluster.Offset(remoteEnd), generation
+		m.Segments[1].Object.FirstEpoch, m.Segments[1].Object.LastEpoch = cluster.LeaderEpoch(firstEpoch), cluster.LeaderEpoch(lastEpoch)
+		s.write(m)
+		if c := s.choose(0); c.view != nil {
+			(&attachedList{t: t, sum: catalog.NewSummary()}).adopt(c.view)
+		} else if !errors.Is(c.lost, manifest.ErrCorrupt) {
+			t.Fatalf("neither a view nor damage: %v", c.lost)
+		}
+	})
+}
+
+func TestAsOfTakesBackThePlansTimes(t *testing.T) {
+	for _, text := range []string{timeText(1798621200123), "@1798621200123", "2026-12-30T10:00:00.123+01:00"} {
+		ms, err := ParseAsOf(text)
+		require.NoError(t, err)
+		require.EqualValues(t, 1798621200123, ms, text)
+	}
+	for _, text := range []string{"", "yesterday", "@1798621200", "@-5", "2026-12-30T09:00:00", "1798621200123"} {
+		_, err := ParseAsOf(text)
+		require.Error(t, err, text)
+	}
+}
