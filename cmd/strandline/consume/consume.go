@@ -257,18 +257,22 @@ func (f *consumeFlags) awaitRecords(ctx context.Context, c *consumer, nextOffset
 }
 
 // fetch waits for records. The two maps hold the read position and end offset of each unfinished partition. If stopAtEnd is set,
-// fetch waits no longer than --timeout.
+// fetch waits no longer than --timeout. Neither does it for the stored records of an attached topic, whose objects may be gone for good.
 func (f *consumeFlags) fetch(ctx context.Context, c *consumer, nextOffsets, endOffsets map[int32]int64, stopAtEnd bool) (kgo.Fetches, error) {
 	if len(endOffsets) > 0 {
 		defer f.NoteIfSlow(f.Bootstrap + " to send the stored records of " + c.topic)()
 	}
 	waiting := ctx
-	if stopAtEnd {
+	if stopAtEnd || len(endOffsets) > 0 {
 		var cancel context.CancelFunc
 		waiting, cancel = context.WithTimeout(ctx, f.Timeout)
 		defer cancel()
 	}
 	fetches := f.awaitRecords(waiting, c, nextOffsets, endOffsets)
+	if !stopAtEnd && waiting.Err() != nil && fetches.NumRecords() == 0 && (len(endOffsets) == 0 || !c.readsAttachedTopic(ctx)) {
+		waiting = ctx
+		fetches = f.awaitRecords(waiting, c, nextOffsets, endOffsets)
+	}
 	errs := slices.DeleteFunc(fetches.Errors(), func(e kgo.FetchError) bool { return f.IsFailoverError(e.Err) })
 	switch {
 	case ctx.Err() != nil:

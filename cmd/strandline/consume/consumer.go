@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"strandline/admin/client"
+	"strandline/metadata/config"
 )
 
 // consumer is a connection that reads one topic under a watchdog. To the client
@@ -63,6 +65,12 @@ func (c *consumer) probeWhileIdle(f *consumeFlags) {
 			c.watchdog.Progressed.Store(true)
 		}
 	}
+}
+
+// readsAttachedTopic reports whether the topic is known to be served from another cluster's object store.
+func (c *consumer) readsAttachedTopic(ctx context.Context) bool {
+	described, err := kadm.NewClient(c.Client).DescribeTopicConfigs(ctx, c.topic)
+	return err == nil && len(described) == 1 && slices.ContainsFunc(described[0].Configs, func(k kadm.Config) bool { return k.Key == config.AttachModeKey && k.Value != nil })
 }
 
 func (c *consumer) stallCause() string {
