@@ -238,3 +238,67 @@ func TestAReaderThatMissesAnObjectTakesAStep(t *testing.T) {
 	})
 	require.NotContains(t, view.Node(1).Log(), "level=ERROR")
 }
+
+func TestAttachedReplicasMoveLikeOthers(t *testing.T) {
+	t.Parallel()
+	_, store := folderStore(t)
+	source := startSite(t, 1, store)
+	source.create("orders", 1)
+	source.fill("orders", 1, 3, "v")
+	source.flush()
+	want := source.records("orders")
+	set := attachedTo(store)
+	set["default.replication.factor"] = "1"
+	view := &site{Cluster: kit.NewCluster(t, 2, shortIntervals(set)), t: t}
+	for _, node := range view.Nodes {
+		node.Set("log.dirs", node.Dir+"/a,"+node.Dir+"/b")
+	}
+	view.Start()
+	view.attach("--execute")
+
+	from := view.Leader("orders", 0)
+	to := 3 - from
+	var move kadm.AlterPartitionAssignmentsReq
+	move.Assign("orders", 0, []int32{to})
+	_, err := view.admin().AlterPartitionAssignments(t.Context(), move)
+	require.NoError(t, err)
+	kit.Eventually(t, kit.ClusterTimeout, "the other broker leads", func() bool { return view.Leader("orders", 0) == to })
+	require.Equal(t, want, view.records("orders"))
+
+	for _, dir := range []string{view.Node(to).Dir + "/a", view.Node(to).Dir + "/b"} {
+		var place kadm.AlterReplicaLogDirsReq
+		place.Add(dir, kadm.TopicsSet{"orders": {0: {}}})
+		_, err := view.admin().AlterBrokerReplicaLogDirs(t.Context(), to, place)
+		require.NoError(t, err)
+		kit.Eventually(t, kit.ClusterTimeout, "the replica is in "+dir, func() bool {
+			_, err := os.Stat(dir + "/orders-0")
+			return err == nil
+		})
+	}
+	view.Node(to).Kill()
+	view.Start(to)
+	require.Equal(t, want, view.records("orders"))
+	require.NotContains(t, view.Node(to).Log(), "level=ERROR")
+}
+
+func TestBrokersWithDifferentSourcesAttachNothing(t *testing.T) {
+	t.Parallel()
+	var urls []string
+	for range 2 {
+		_, store := folderStore(t)
+		source := startSite(t, 1, store)
+		source.create("orders", 1)
+		source.flush()
+		urls = append(urls, store["remote.store.url"])
+	}
+	view := &site{Cluster: kit.NewCluster(t, 2, shortIntervals(nil)), t: t}
+	for i, url := range urls {
+		view.Nodes[i].Set("remote.attach.url", url)
+	}
+	view.Start()
+	kit.Eventually(t, kit.ClusterTimeout, "the brokers have compared their stores", func() bool {
+		_, stderr, _ := view.try("tier", "attach")
+		return strings.Contains(stderr, "Give them the same remote.attach.url")
+	})
+	view.refused("is attached to location", "tier", "attach", "--execute")
+}

@@ -59,8 +59,9 @@ func (r *Reporter) ownStoreStatus() archive.StoreStatus {
 	if r.Parts.Follower == nil {
 		return r.Parts.Archiver.Store()
 	}
-	if err := r.Parts.Follower.StoreError(); err != nil {
+	probed, err := r.Parts.Follower.StoreError()
+	if err != nil {
 		return archive.StoreStatus{LastError: err.Error()}
 	}
-	return archive.StoreStatus{OK: true}
+	return archive.StoreStatus{OK: probed}
 }

@@ -23,6 +23,9 @@ func (r *Reporter) StoreUsage() *report.StoreUsage {
 
 // StoredBytes is the size of the cluster's segment objects, live or awaiting deletion.
 func (r *Reporter) StoredBytes() (bytes int64) {
+	if r.Broker.Store.Attached {
+		return 0 // the objects are the source's, and so is their bill
+	}
 	catalog := r.Meta.Catalog()
 	for tp := range catalog.Partitions() {
 		s, _ := catalog.Summary(tp)

@@ -2,7 +2,6 @@ package attach
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"maps"
 	"sync"
@@ -24,8 +23,6 @@ const (
 	// callTimeout bounds a call to the store or the controller that concerns all partitions.
 	callTimeout = 20 * time.Second
 )
-
-var errNotProbed = errors.New("the store has not answered yet")
 
 // Config configures a Follower.
 type Config struct {
@@ -50,6 +47,7 @@ type Follower struct {
 
 	mu         sync.Mutex
 	partitions map[cluster.TopicPartition]*followed
+	probed     bool
 	storeErr   error
 	growthErrs map[cluster.TopicID]error
 }
@@ -77,7 +75,7 @@ type State struct {
 
 // New returns a Follower that has not contacted the store.
 func New(cfg Config) *Follower {
-	f := &Follower{cfg: cfg, partitions: map[cluster.TopicPartition]*followed{}, storeErr: errNotProbed}
+	f := &Follower{cfg: cfg, partitions: map[cluster.TopicPartition]*followed{}}
 	f.ctx, f.cancel = context.WithCancel(context.Background())
 	return f
 }
@@ -106,11 +104,11 @@ func (f *Follower) Close() {
 	f.done.Wait()
 }
 
-// StoreError returns why the source's store could not be used in the last round, or nil.
-func (f *Follower) StoreError() error {
+// StoreError returns why the source's store could not be used in the last round, or nil. probed is false before the first.
+func (f *Follower) StoreError() (probed bool, _ error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.storeErr
+	return f.probed, f.storeErr
 }
 
 // State returns the state of a followed partition that this broker leads, or false before its first step.
@@ -194,10 +192,9 @@ func (f *Follower) probeStore(ctx context.Context) error {
 	img := f.cfg.Metadata.Image()
 	_, err := location.ReadSource(ctx, f.cfg.Store, img.ClusterID(), img.AttachedLocation(), callTimeout)
 	f.mu.Lock()
-	before := f.storeErr
-	f.storeErr = err
+	failedBefore := f.storeErr != nil
+	f.probed, f.storeErr = true, err
 	f.mu.Unlock()
-	failedBefore := before != nil && !errors.Is(before, errNotProbed)
 	if err != nil && !failedBefore && ctx.Err() == nil {
 		f.cfg.Logger.Error("the attached object store cannot be used; followed topics wait", "store", f.cfg.Store.Location(), "error", err, "remedy", objstore.Remedy(err))
 	} else if err == nil && failedBefore {

@@ -63,6 +63,15 @@ func (f *Follower) grow(ctx context.Context, img *image.Image, t *image.Topic, c
 		Location: img.AttachedLocation(), Branch: img.IsBranch(),
 		Topics: []request.AttachedTopic{{ID: t.ID, Name: t.Name, Partitions: count, Mode: string(config.AttachFollowed)}},
 	})
+	if err != nil {
+		return err
+	}
+	// The new partitions take the first one's leader epoch, so that their first records cause no election.
+	epochs := map[cluster.TopicPartition]cluster.LeaderEpoch{}
+	for n := int32(len(t.Partitions)); n < count; n++ {
+		epochs[cluster.TopicPartition{Topic: t.ID, Partition: n}] = t.Partitions[0].LeaderEpoch
+	}
+	_, err = f.cfg.Metadata.Submit(ctx, request.RaiseCounters{LeaderEpochs: epochs})
 	return err
 }
 

@@ -11,6 +11,7 @@ import (
 	"strandline/metadata/access"
 	"strandline/metadata/config"
 	"strandline/tiering/backup"
+	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
 )
 
@@ -98,6 +99,11 @@ func (p *attachPlanner) planAttachedPartition(t *foundTopic, tp cluster.TopicPar
 		out.View.ManifestMs = v.Manifest.CreatedMs
 		for _, s := range v.Segments {
 			out.View.NewestMs = max(out.View.NewestMs, s.Object.MaxTimestamp)
+			// A recovery extends a segment backwards over the offsets that it has lost.
+			if base, _ := manifest.SegmentBase(s.Key); base > max(s.Base, v.Start) {
+				p.warn(newFinding("source-has-lost-records", t.Name), "the source lost offsets %d to %d of %s-%d in a recovery; consumers skip them here too",
+					max(s.Base, v.Start), base-1, t.Name, tp.Partition)
+			}
 		}
 	}
 	p.counters.LeaderEpochs[tp] = epoch + leaderEpochGap // above every served batch (A5)
