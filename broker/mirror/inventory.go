@@ -88,8 +88,10 @@ func (v Inventory) Notes(here Destination) []finding.Finding {
 	}
 	notes.add("groups-are-not-selected", "--groups leaves out these groups, which lose their place: %s; add those that move with `mirror alter --groups`",
 		slices.DeleteFunc(slices.Clone(v.Groups), here.Selection.Group))
-	notes.add("group-configs-are-not-copied", "group configs are not copied: %s; set them with `strandline group alter`", v.missingGroupConfigs(here))
-	notes.add("users-are-not-copied", "SCRAM users are not copied, because the source keeps their passwords: %s; create those that move with `strandline user set`", v.missingUsers(here))
+	groupConfigs, unreadable := v.missingGroupConfigs(here)
+	notes.add("group-configs-are-not-copied", "group configs are not copied: %s; set them with `strandline group alter`", groupConfigs)
+	notes.add("user-may-not-look", "the mirror's user may not look at the configs of these groups, which are not copied: %s; grant it DescribeConfigs on them there, or check them yourself", unreadable)
+	notes.add("users-are-not-copied", "SCRAM users are not copied, because the source does not give out passwords: %s; create those that move with `strandline user set`", v.missingUsers(here))
 	notes.add("acls-are-left-behind", "these ACLs of the source are not here: %s; add those that clients need with `strandline acl grant`", v.missingACLs(here))
 	notes.add("quotas-are-not-copied", "quotas are not copied: %s; set them with `strandline quota set`", v.missingQuotas(here))
 	notes.add("broker-configs-are-not-copied", "broker configs that were set at run time are not copied: %s; put those that you need into this cluster's server configuration", v.missingBrokerConfigs(here))
@@ -101,7 +103,7 @@ func (v Inventory) Notes(here Destination) []finding.Finding {
 			"transactional ids are not copied, and the source has run transactions; it lists only the ids that the mirror's user may describe, and none before Kafka 3.0; "+transactionsRemedy))
 	}
 	if v.IssuesTokens {
-		notes = append(notes, Finding("delegation-tokens-are-not-copied", "the source issues delegation tokens, which are not supported here; give their owners another login, such as with `strandline user set`"))
+		notes = append(notes, Finding("delegation-tokens-are-not-copied", "the source has delegation tokens enabled, which are not supported here; if `kafka-delegation-tokens.sh --describe` lists any, give their owners another login with `strandline user set`"))
 	}
 	if v.HasSchemas && !here.CopiesSchemas {
 		notes = append(notes, Finding("schemas-are-left-behind", "the source stores a schema registry, which this mirror does not import; use `mirror alter --schemas` or `strandline schema import`, unless you keep that registry"))
@@ -109,6 +111,7 @@ func (v Inventory) Notes(here Destination) []finding.Finding {
 	return append(notes, v.unreadNotes()...)
 }
 
+// notes also names a group that has finished, because here it would start wherever share.auto.offset.reset says.
 func (g ShareGroup) notes(here Destination) []finding.Finding {
 	var queues []string
 	for _, topic := range slices.Sorted(maps.Keys(g.Unfinished)) {
@@ -127,19 +130,19 @@ func (g ShareGroup) notes(here Destination) []finding.Finding {
 		return nil
 	}
 	return []finding.Finding{Finding("share-group-is-not-copied",
-		"share group %s is not copied, so its workers would skip its unfinished records here%s; let it finish at the source, or before its workers start here, "+
+		"share group %s is not copied, so its workers would skip its unfinished records here%s, or repeat finished ones; stop them, and before they start here, "+
 			"pipe the source's `strandline group describe GROUP -o json` into `strandline group reset-offsets GROUP --share --from-file - --execute`", g.Name, where)}
 }
 
-func (v Inventory) missingGroupConfigs(here Destination) (missing []string) {
+func (v Inventory) missingGroupConfigs(here Destination) (missing, unreadable []string) {
 	for _, c := range v.GroupConfigs {
 		if c.Overrides == nil {
-			missing = append(missing, c.Group+" (the mirror's user may not read them without DescribeConfigs on the group)")
+			unreadable = append(unreadable, c.Group)
 		} else if settings := differing(c.Overrides, here.GroupConfigs(c.Group)); len(settings) > 0 {
 			missing = append(missing, c.Group+" ("+strings.Join(settings, " ")+")")
 		}
 	}
-	return missing
+	return missing, unreadable
 }
 
 // differing returns the settings of the source that ours lack, as sorted key=value.
@@ -153,10 +156,15 @@ func differing(source, ours map[string]string) (settings []string) {
 }
 
 func (v Inventory) missingUsers(here Destination) (missing []string) {
+	mechanisms := map[string][]string{}
 	for _, u := range v.Users {
 		if _, ok := here.Access.Credential(u.Name, u.Mechanism); !ok {
-			missing = append(missing, fmt.Sprintf("%s (%s)", u.Name, u.Mechanism))
+			mechanisms[u.Name] = append(mechanisms[u.Name], u.Mechanism.String())
 		}
+	}
+	for name, own := range mechanisms {
+		slices.Sort(own)
+		missing = append(missing, name+" ("+strings.Join(own, " ")+")")
 	}
 	return missing
 }
@@ -257,7 +265,7 @@ func TopicNotes(source map[string]SourceTopic, here Destination) []finding.Findi
 		}
 	}
 	notes := noteList{Finding("source-may-hide-topics",
-		"this mirror has copied %d of the %d topics that the source lists; the source hides the topics that the mirror's user may not describe, so check that count as an administrator there", copied, listed)}
+		"this mirror has %d of the %d topics that the source lists; the source hides the topics that the mirror's user may not describe, so check that count as an administrator there", copied, listed)}
 	notes.add("topics-are-not-selected", "these topics are not selected, and stay at the source with their group offsets: %s; add those that you need with `mirror alter --topics` or `--exclude`", unselected)
 	notes.add("topic-configs-are-not-copied", "these topic configs are not copied: %s; set those that you need with `strandline topic alter`", configs)
 	notes.add("topics-have-fewer-replicas", "these topics have fewer replicas here than at the source: %s; add replicas with `kafka-reassign-partitions.sh`", fewerReplicas)

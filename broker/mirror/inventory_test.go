@@ -60,14 +60,16 @@ func TestNotesOnWhatIsNeverHere(t *testing.T) {
 		"share group a is not copied, so its workers would skip its unfinished records here (60 in jobs, mails)": {
 			ShareGroups: []ShareGroup{{"a", map[string]int64{"jobs": 60, "mails": -1, "later": 1}}, {"b", map[string]int64{"later": 1}}},
 		},
-		"share group undescribed is":          {ShareGroups: []ShareGroup{{Name: "undescribed"}}},
-		"supported here: all-clients;":        {Subscriptions: []string{"all-clients"}},
-		"id-49 and 2 more;":                   {TransactionalIDs: many, RanTransactions: true},
-		"the source has run transactions":     {RanTransactions: true},
-		"delegation tokens":                   {IssuesTokens: true},
-		"hidden (the mirror's user may not":   {GroupConfigs: []GroupConfig{{Group: "hidden"}}},
-		"ACLs, users; grant it Describe":      {Unread: []Unread{{What: "users", Right: "Describe"}, {What: "ACLs", Right: "Describe"}}},
-		"could not be read (it is too slow);": {Unread: []Unread{{What: "quotas", Err: errors.New("it is too slow")}}},
+		"share group undescribed is":                      {ShareGroups: []ShareGroup{{Name: "undescribed"}}},
+		"(0 in jobs), or repeat finished ones; stop them": {ShareGroups: []ShareGroup{{"done", map[string]int64{"jobs": 0}}}},
+		"passwords: a (SCRAM-SHA-256 SCRAM-SHA-512);":     {Users: []User{{"a", access.SCRAMSHA512}, {"a", access.SCRAMSHA256}}},
+		"supported here: all-clients;":                    {Subscriptions: []string{"all-clients"}},
+		"id-49 and 2 more;":                               {TransactionalIDs: many, RanTransactions: true},
+		"the source has run transactions":                 {RanTransactions: true},
+		"delegation tokens":                               {IssuesTokens: true},
+		"hidden; grant it DescribeConfigs":                {GroupConfigs: []GroupConfig{{Group: "hidden"}}},
+		"ACLs, users; grant it Describe":                  {Unread: []Unread{{What: "users", Right: "Describe"}, {What: "ACLs", Right: "Describe"}}},
+		"could not be read (it is too slow);":             {Unread: []Unread{{What: "quotas", Err: errors.New("it is too slow")}}},
 	} {
 		notes := v.Notes(here)
 		require.Len(t, notes, 1, want)

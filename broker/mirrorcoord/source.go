@@ -227,11 +227,17 @@ func (s sourceReader) groups(ctx context.Context, selection mirror.Selection, wa
 	return groups, listed.Groups(), err
 }
 
-var errNoAnswer = errors.New("the source's answer leaves it out")
+var (
+	errNoAnswer    = errors.New("the source's answer leaves it out")
+	errGroupDenied = errors.New("the source denies access; give the mirror's user Describe on the group, or leave it out with `mirror alter --groups`")
+)
 
 func offsetsOf(answer kadm.FetchOffsetsResponse, wanted map[string]bool) (map[mirror.Partition]mirror.GroupOffset, error) {
 	if errors.Is(answer.Err, kerr.GroupIDNotFound) {
 		return nil, nil
+	}
+	if errors.Is(answer.Err, kerr.GroupAuthorizationFailed) {
+		return nil, errGroupDenied
 	}
 	if answer.Err != nil || answer.Fetched == nil {
 		return nil, cmp.Or(answer.Err, errNoAnswer)

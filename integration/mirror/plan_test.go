@@ -61,9 +61,17 @@ func TestThePlanNamesWhatIsHiddenOrStaysBehind(t *testing.T) {
 	source.run("acl grant --principal mirror --operation Describe --group billing")
 	require.False(t, has(here.promotion(0, "promote old").Obstacles, mirror.CodeGroupsHidden))
 
+	// With Describe on the cluster, the source lists groups whose offsets it denies.
+	source.run("group reset-offsets audit --topic jobs --to 1 --execute")
+	source.run("acl grant --principal mirror --operation Describe --cluster")
+	here.run("mirror alter old --groups billing|audit")
+	kit.Eventually(t, kit.ClusterTimeout, "the plan names the missing right", func() bool {
+		return strings.Contains(here.run("mirror promote old"), "group audit: the source denies access; give the mirror's user Describe on the group")
+	})
+
 	source.run("acl grant --principal mirror --operation Describe,DescribeConfigs --cluster --group *")
 	left := []string{
-		"1 of the 1 topics", "share group mailers", "(2 in jobs)", "mailers (share.delivery.count.limit=3)", "shop (SCRAM-SHA-512)",
+		"1 of the 1 topics", "share group mailers", "(2 in jobs)", "mailers (share.delivery.count.limit=3)", "shop (SCRAM-SHA-256 SCRAM-SHA-512)",
 		"user shop (producer_byte_rate=1048576)", "jobs (segment.ms=3600000)", "User:mirror",
 	}
 	namesAll := func(plan string) bool {
