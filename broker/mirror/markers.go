@@ -20,6 +20,7 @@ type SourceCleaner struct {
 // MarkerQuestion holds what is known about a transaction that is open here, and whose batches the source may have removed.
 type MarkerQuestion struct {
 	LastBatch cluster.Offset // the transaction's last offset here
+	AskedAt   time.Time      // when that batch was requested; zero if unknown, as after a restart
 	LogEnd    cluster.Offset
 	// Served names the source's leader that has served the newest batches of the log. It is nil if that is unknown.
 	Served *request.SourceLeader
@@ -44,9 +45,13 @@ func (q MarkerQuestion) MarkerIsKept(now time.Time) bool {
 	if s.Broker != q.Broker || s.Epoch != q.Epoch || q.LastBatch < s.From {
 		return false
 	}
-	if (q.Cleaner.Tiered || s.Tiered) && q.LogEnd < s.End {
+	tiered := q.Cleaner.Tiered || s.Tiered
+	if tiered && q.LogEnd < s.End {
 		return false // the marker may be of any age
 	}
 	age := min(now.Sub(time.UnixMilli(s.SinceMs)), now.Sub(q.SyncedAt))
+	if !tiered { // the tier counts from when the marker was written, which may be before the request
+		age = min(age, now.Sub(q.AskedAt))
+	}
 	return age < q.DeleteRetention-q.DeleteRetention/10 // the margin is for clocks that are adjusted
 }

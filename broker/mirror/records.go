@@ -76,6 +76,21 @@ func (f Fetched) HasTransactions() bool {
 	return false
 }
 
+// ShowsLostMarker reports whether the producer's next batch cannot belong to its transaction that is open at From. That is
+// so for a marker without its record, and for records of a later producer epoch.
+func (f Fetched) ShowsLostMarker(isProducer func(cluster.ProducerID) bool, epoch cluster.ProducerEpoch) bool {
+	for b := range f.Batches {
+		switch {
+		case !b.IsTransactional() || !isProducer(b.ProducerID()):
+		case b.IsControl():
+			return b.RecordCount() == 0
+		default:
+			return b.ProducerEpoch() > epoch
+		}
+	}
+	return false
+}
+
 // MayLackMarker reports whether the source may have removed the marker of a transaction that is open at From. A marker
 // is a batch of its own, so it leaves a gap or an empty batch. If a batch of the transaction comes first, its marker
 // still exists, because compaction removes the marker last.

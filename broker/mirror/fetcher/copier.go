@@ -34,6 +34,8 @@ type copier struct {
 	emptyAt     time.Time             // when the log was last empty, and so had no value that a tombstone could delete
 	cleaner     mirror.SourceCleaner  // as described after the last fetch of a compacted topic
 	served      *request.SourceLeader // who served the log's newest transactions; nil if unknown
+	// lastBatches has the last batch of each open transaction of a compacted topic, if this leader has fetched it.
+	lastBatches map[cluster.ProducerID]servedBatch
 
 	raisingLogStart atomic.Bool
 
@@ -106,9 +108,12 @@ func (c *copier) append(l *fetchLoop, a answer, asked time.Time) (int, error) {
 	}
 	// Check a gap before appending past it. Afterwards it lies below the log end, and no later fetch shows it again.
 	if a.LacksOffsets() {
-		if err := c.checkRemovals(l, a); err != nil {
+		if err := c.checkRemovals(a); err != nil {
 			return 0, err
 		}
+	}
+	if err := c.checkMarkers(l, a); err != nil {
+		return 0, err
 	}
 	if err := c.ctx.Err(); err != nil {
 		return 0, err
@@ -121,14 +126,14 @@ func (c *copier) append(l *fetchLoop, a answer, asked time.Time) (int, error) {
 		err = stopf(remedyCopyAgain, "partition %d has other batches at the source around offset %d", c.id.Partition, a.From)
 	}
 	if err == nil {
+		c.noteLastBatches(a, asked)
 		c.clearFailures()
 	}
 	return bytes, err
 }
 
-// checkRemovals returns a stopError if the offsets that an answer lacks may have held a tombstone or a marker for
-// records in our log.
-func (c *copier) checkRemovals(l *fetchLoop, a answer) error {
+// checkRemovals returns a stopError if the offsets that an answer lacks may have held a tombstone for records in our log.
+func (c *copier) checkRemovals(a answer) error {
 	if err := a.Verify(); err != nil {
 		return err
 	}
@@ -144,7 +149,7 @@ func (c *copier) checkRemovals(l *fetchLoop, a answer) error {
 			return stopf(remedyRaiseRetention, "partition %d was behind for more than %v, so the source may have removed tombstones before they were copied", c.id.Partition, window)
 		}
 	}
-	return c.checkMarkers(l, a)
+	return nil
 }
 
 // followLogStart begins to raise the log start offset to the source's, if that is due (M6). It never empties the log

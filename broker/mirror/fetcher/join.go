@@ -135,6 +135,7 @@ func (c *copier) openLog() error {
 	c.began = time.Now()
 	c.emptyAt = time.Time{}
 	c.served = served
+	c.lastBatches = nil
 	if c.keepsTombstonesBriefly() { // an earlier leader may have passed a gap without comparing
 		c.fullComparisonAt = log.LogEndOffset()
 	}

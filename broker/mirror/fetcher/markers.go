@@ -24,11 +24,18 @@ const (
 
 // checkMarkers returns a stopError if the offsets that an answer lacks may have held the marker of an open transaction. If an
 // abort marker were missed, the producer's next commit would commit the aborted records here.
+//
+// What an answer shows counts for more than delete.retention.ms, which may have been lower for a while. The gap may then lie
+// in an earlier answer.
 func (c *copier) checkMarkers(l *fetchLoop, a answer) error {
 	for _, txn := range c.log.OpenTxns() {
 		isProducer := func(id cluster.ProducerID) bool { return id|producerstate.MirroredBit == txn.ProducerID }
-		if txn.Last < c.log.LogStartOffset() || !a.MayLackMarker(isProducer) || c.markerIsKept(txn) {
+		doubtful := a.ShowsLostMarker(isProducer, txn.ProducerEpoch) || a.MayLackMarker(isProducer) && !c.markerIsKept(txn)
+		if txn.Last < c.log.LogStartOffset() || !doubtful {
 			continue
+		}
+		if err := a.Verify(); err != nil {
+			return err
 		}
 		if err := c.checkTxnHasBatch(l, txn); err != nil {
 			return err
@@ -47,6 +54,9 @@ func (c *copier) markerIsKept(txn producerstate.OpenTxn) bool {
 	q := mirror.MarkerQuestion{
 		LastBatch: txn.Last, LogEnd: c.log.LogEndOffset(), Served: c.served, Broker: c.leader.broker, Epoch: c.leader.epoch,
 		Cleaner: c.cleaner, DeleteRetention: settings.DeleteRetention, SyncedAt: syncedAt,
+	}
+	if b := c.lastBatches[txn.ProducerID]; b.last == txn.Last {
+		q.AskedAt = b.askedAt
 	}
 	return settings.CleanupPolicy.Compact() && q.MarkerIsKept(time.Now())
 }
@@ -85,6 +95,27 @@ func (c *copier) noteSourceLeader(a answer, asked time.Time) {
 		SinceMs: asked.UnixMilli(), End: a.highWatermark, Tiered: c.cleaner.Tiered,
 	}
 	c.m.leaderNotes.add(c.id, leaderNote{c.log, *c.served})
+}
+
+// servedBatch is a batch of a transaction, with a moment at which the source still had it.
+type servedBatch struct {
+	last    cluster.Offset
+	askedAt time.Time
+}
+
+// noteLastBatches updates lastBatches with an answer that was appended.
+func (c *copier) noteLastBatches(a answer, asked time.Time) {
+	if !c.cleaner.KeepsMarkers {
+		return
+	}
+	noted := map[cluster.ProducerID]servedBatch{}
+	for _, txn := range c.log.OpenTxns() {
+		noted[txn.ProducerID] = c.lastBatches[txn.ProducerID]
+		if txn.Last >= a.From {
+			noted[txn.ProducerID] = servedBatch{txn.Last, asked}
+		}
+	}
+	c.lastBatches = noted
 }
 
 // leaderNote is a source leader that is not in the metadata yet. It is worth storing while its log is valid.

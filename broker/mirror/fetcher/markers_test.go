@@ -1,8 +1,12 @@
 package fetcher
 
 import (
+	"strconv"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/broker/storage/recordbatch"
 	"strandline/metadata/config"
@@ -33,9 +37,7 @@ func TestMarkerOfACompactedTransaction(t *testing.T) {
 		"another product":           {before: func(w *world) { delete(w.configs, fileDeleteDelayKey) }, stops: true},
 	} {
 		cases[name] = func(w *world, theirs *batches) {
-			w.settings = config.Topic{CleanupPolicy: config.CleanupCompact, DeleteRetention: time.Hour}
-			w.configs[deleteRetentionKey] = "3600000"
-			w.configs[fileDeleteDelayKey] = "60000"
+			compactWithMarkersKept(w, time.Hour)
 			if s.before != nil {
 				s.before(w)
 			}
@@ -61,4 +63,57 @@ func TestMarkerOfACompactedTransaction(t *testing.T) {
 		}
 	}
 	runAll(t, cases)
+}
+
+func compactWithMarkersKept(w *world, retention time.Duration) {
+	w.settings = config.Topic{CleanupPolicy: config.CleanupCompact, DeleteRetention: retention}
+	w.configs[deleteRetentionKey] = strconv.FormatInt(retention.Milliseconds(), 10)
+	w.configs[fileDeleteDelayKey] = "60000"
+}
+
+// The source has removed an abort marker early, because its delete.retention.ms was lower for a while.
+func TestAnAnswerShowsThatAMarkerIsLost(t *testing.T) {
+	abortUnseen := func(w *world, theirs *batches) {
+		compactWithMarkersKept(w, time.Hour)
+		theirs.writeInTxn("d")
+		theirs.write("e")
+		w.requireCaughtUp()
+		theirs.endTxn(recordbatch.ControlAbort)
+		theirs.write("f")
+		theirs.remove(3)
+	}
+	runAll(t, map[string]func(*world, *batches){
+		"emptied marker": func(w *world, theirs *batches) {
+			abortUnseen(w, theirs)
+			theirs.empty(5)
+			w.requireStops("so its outcome is unknown")
+		},
+		"later epoch in a later answer": func(w *world, theirs *batches) {
+			abortUnseen(w, theirs)
+			theirs.remove(5)
+			w.requireCaughtUp()
+			theirs.writeWith(recordbatch.Options{Producer: &recordbatch.Producer{ID: 7, Epoch: 1}, Transactional: true}, "g")
+			w.requireStops("so its outcome is unknown")
+		},
+	})
+}
+
+// The copy never catches up for longer than delete.retention.ms, but has just got the transaction's batch.
+func TestRetentionCountsFromTheLastBatch(t *testing.T) {
+	runAll(t, map[string]func(*world, *batches){"slow first copy": func(w *world, theirs *batches) {
+		compactWithMarkersKept(w, time.Minute)
+		w.tamper = func(p *kmsg.FetchResponseTopicPartition) { p.HighWatermark += 100 }
+		theirs.writeInTxn("d")
+		theirs.endTxn(recordbatch.ControlCommit)
+		w.pass(2 * time.Minute)
+		theirs.writeInTxn("e")
+		w.pass(10 * time.Second)
+		require.Equal(t, theirs.end(), w.ours[0].end())
+		theirs.write("f")
+		theirs.endTxn(recordbatch.ControlAbort)
+		theirs.write("g")
+		theirs.remove(5, 6)
+		w.tamper = nil
+		w.requireCaughtUp()
+	}})
 }
