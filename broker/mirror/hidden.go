@@ -55,12 +55,59 @@ func (r ClusterRight) finding(remedy string) finding.Finding {
 	return Finding("source-does-not-tell-rights", "the source does not tell whether the mirror's user has Describe on its cluster, so it may list only some groups; %s", remedy)
 }
 
-// alternatives splits a pattern such as a|b.* at each bar. It leaves a pattern whole in which a bar could mean something else.
+// maxAlternatives bounds the work for a pattern such as (a|b)(c|d)(e|f), whose alternatives multiply.
+const maxAlternatives = 4096
+
+var (
+	// literalText matches the parts of a pattern in which bars and parentheses stand for themselves.
+	literalText = regexp.MustCompile(`(?s)\\Q.*?(?:\\E|$)|\\.|\[\^?\]?(?:\[:\^?\w+:\]|\\.|[^\]])*\]`)
+	groupStart  = regexp.MustCompile(`^\((?:\?[^:>]*[:>])?`)
+)
+
+// alternatives splits a pattern at each bar, so a|b(c|d) gives a, b(c) and b(d). Package syntax cannot do that, because it
+// merges a1|a2 into a[12].
 func alternatives(pattern string) []string {
-	if strings.ContainsAny(pattern, "([") || strings.Contains(pattern, `\|`) || strings.Contains(pattern, `\Q`) {
-		return []string{pattern}
+	all := []string{pattern}
+	for i := 0; i < len(all) && len(all) < maxAlternatives; {
+		if left, right, found := cutAtBar(all[i]); found {
+			all[i] = left
+			all = append(all, right)
+		} else {
+			i++
+		}
 	}
-	return strings.Split(pattern, "|")
+	return all
+}
+
+// cutAtBar returns a pattern with only the left side of its first bar, and with only the right side.
+func cutAtBar(pattern string) (left, right string, found bool) {
+	masked := literalText.ReplaceAllStringFunc(pattern, func(text string) string { return strings.Repeat("_", len(text)) })
+	bar := strings.IndexByte(masked, '|')
+	if bar < 0 {
+		return "", "", false
+	}
+	start := 0
+	if open := unmatched(masked, bar, -1, '(', ')'); open >= 0 {
+		start = open + len(groupStart.FindString(masked[open:bar]))
+	}
+	end := unmatched(masked, bar, 1, ')', '(')
+	return pattern[:bar] + pattern[end:], pattern[:start] + pattern[bar+1:], true
+}
+
+// unmatched walks from a position in steps, and returns that of the first want without its opposite, or the one beyond the text.
+func unmatched(text string, from, step int, want, opposite byte) int {
+	for depth := 0; from >= 0 && from < len(text); from += step {
+		switch text[from] {
+		case opposite:
+			depth++
+		case want:
+			if depth == 0 {
+				return from
+			}
+			depth--
+		}
+	}
+	return from
 }
 
 func matchWhole(pattern string) (*regexp.Regexp, error) {

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -10,7 +11,9 @@ func TestWithoutDescribeEachSelectedGroupMustBeListed(t *testing.T) {
 	listed := []string{"billing", "app-1"}
 	for pattern, refused := range map[string]bool{
 		"": true, "audit": true, "billing|audit": true, "shop-.*": true, `billing\|x`: true,
-		"billing": false, "billing|app-.*": false, "app-(1|2)": false, "^$": false,
+		"billing": false, "billing|app-.*": false, "^$": false,
+		"app-(1|2)": true, "^(billing|audit)$": true, "(?:billing)|audit": true, "billing|audit-[0-9]+": true,
+		"(billing|app-(1|.))": false, "^(?i:BILLING|app-[|)1])$": false, `(?P<g>billing|\Qapp-1\E)`: false,
 	} {
 		s, err := NewSelection("", "", pattern)
 		require.NoError(t, err)
@@ -18,4 +21,8 @@ func TestWithoutDescribeEachSelectedGroupMustBeListed(t *testing.T) {
 		require.Equal(t, refused, len(RightUnknown.Obstacles(s, listed)) > 0, pattern)
 		require.Empty(t, RightGranted.Obstacles(s, listed))
 	}
+}
+
+func TestAlternativesAreBounded(t *testing.T) {
+	require.Len(t, alternatives(strings.Repeat("(a|b)", 13)), maxAlternatives)
 }
