@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -53,7 +54,7 @@ func (l *Login) Authenticate(ctx context.Context, address string) (sasl.Session,
 	if err != nil {
 		return nil, nil, err
 	}
-	if l.allowed != nil && !l.allowed.AllowsHost(host) {
+	if !l.mayUse(host) {
 		return nil, nil, notListedError(config.MirrorIAMHostsKey, host)
 	}
 	keys, err := l.currentCredentials(ctx)
@@ -66,6 +67,17 @@ func (l *Login) Authenticate(ctx context.Context, address string) (sasl.Session,
 		return nil, nil, fmt.Errorf("%w; use the address that MSK gives, or set AWS_REGION for the process that logs in", err)
 	}
 	return session, message, nil
+}
+
+// mayUse never matches an IPv6 address against a pattern. Its zone could spell the rest of any name, as in ::1%b.shop.example.
+func (l *Login) mayUse(host string) bool {
+	switch {
+	case l.allowed == nil:
+		return true
+	case strings.Contains(host, ":"):
+		return slices.ContainsFunc(l.allowed.Hosts, func(listed string) bool { return strings.EqualFold(listed, host) })
+	}
+	return l.allowed.AllowsHost(host)
 }
 
 func (l *Login) currentCredentials(ctx context.Context) (aws.Credentials, error) {

@@ -201,3 +201,22 @@ func TestACallerThatStopsWaitingMayTryAgain(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, 1, a.Issued())
 }
+
+func TestAnAddressCannotPassForAListedName(t *testing.T) {
+	newAccount(t, "ann")
+	l, err := newLogin(t, "", &config.MirrorIAM{Hosts: []string{"*.shop.example", "::1"}})
+	require.NoError(t, err)
+	_, _, err = l.Authenticate(t.Context(), "[::1%b.shop.example]:9098")
+	require.ErrorContains(t, err, config.MirrorIAMHostsKey)
+	require.True(t, l.mayUse("::1"))
+}
+
+func TestOnlyARegionNamesTheHostOfSTS(t *testing.T) {
+	for region, valid := range map[string]bool{
+		"eu-west-1": true, "us-gov-east-1": true, "eusc-de-east-1": true, "aws-global": true,
+		"s3": false, "s3-us-west-2": false, "s3-external-1": false,
+	} {
+		_, err := newLogin(t, "awsStsRegion="+region, allowed)
+		require.Equal(t, valid, err == nil, region)
+	}
+}

@@ -17,7 +17,8 @@ import (
 // is part of the principal, which must not change when a connection logs in again.
 const defaultSessionName = "aws-msk-iam-auth"
 
-var regionPattern = regexp.MustCompile(`^[a-z0-9-]{1,63}$`)
+// regionPattern admits no other label of amazonaws.com. With s3, for example, STS's host would be somebody's bucket.
+var regionPattern = regexp.MustCompile(`^(aws(-[a-z]+)*-global|[a-z]{2,4}(-[a-z]+)+-\d{1,2})$`)
 
 // options say where the credentials come from. With neither profile nor role, they are those of the SDK's default chain.
 type options struct {
