@@ -128,14 +128,15 @@ func (h *Handler) runningCreation(name string) *autoCreation {
 }
 
 // createTopicAsync creates a topic in the background, unless its creation is already running. It returns nil if too many are
-// running, or the handler is closed.
+// running, or the handler is closed. The few internal topics are exempt from that limit, because creations that wait for
+// a mirror's silent source could keep groups and transactions from starting.
 func (h *Handler) createTopicAsync(topic request.NewTopic) *autoCreation {
 	h.create.mu.Lock()
 	defer h.create.mu.Unlock()
 	if running := h.create.names[topic.Name]; running != nil || h.ctx.Err() != nil {
 		return running
 	}
-	if len(h.create.names) >= ConcurrentTopicAutoCreationsMax {
+	if !topic.Internal && len(h.create.names) >= ConcurrentTopicAutoCreationsMax {
 		h.cfg.LimitHit(LimitAutoCreate)
 		return nil
 	}

@@ -109,3 +109,24 @@ func TestACreationWithoutAControllerHoldsAConnectionUpOnce(t *testing.T) {
 		require.Equal(t, []int16{0, 0, 0}, topicCodes(c, 12, true, "a", "b", many[len(many)-1]))
 	})
 }
+
+func TestWaitingCreationsDoNotHoldUpTheFirstGroup(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		k := newKitInMemory(t)
+		k.absent.Store(new(make(chan struct{})))
+		k.mu.Lock()
+		k.double = func(cluster.TopicPartition) api.Partition { return api.HostedPartition{} } // no files
+		k.mu.Unlock()
+		var many []string
+		for i := range api.ConcurrentTopicAutoCreationsMax {
+			many = append(many, fmt.Sprint("many", i))
+		}
+		c := k.dial()
+		topicCodes(c, 12, true, many...)
+		ask[*kmsg.FindCoordinatorResponse](c, findCoordinator(0, "g"), 2)
+
+		close(*k.absent.Load())
+		synctest.Wait()
+		require.Equal(t, []int16{0}, topicCodes(c, 12, false, "__consumer_offsets"), "its creation began beyond the limit")
+	})
+}
