@@ -98,12 +98,15 @@ manifests: ## copy the alerts into the Helm chart, and render terraform/kubernet
 	$(call tool-path,helm) terraform/helm/plain/render.sh terraform
 
 # Small segments, little local retention and short pauses, so that the tier and
-# compaction are seen at work after a few megabytes.
+# compaction are seen at work after a few megabytes. The last line restores two
+# defaults that --dev changes, so that the quick start shows the state of the backup
+# and keeps the usual disk reserve.
 run: build ## a broker in the foreground on ./data, with a directory as its tier
 	./$(BIN) server --dev --data-dir ./data \
 	  --set log.segment.bytes=1048576 --set log.roll.ms=10000 --set log.local.retention.bytes=4194304 \
 	  --set log.initial.task.delay.ms=1000 --set log.retention.check.interval.ms=2000 \
-	  --set remote.log.manager.task.interval.ms=1000 --set log.cleaner.backoff.ms=2000
+	  --set remote.log.manager.task.interval.ms=1000 --set log.cleaner.backoff.ms=2000 \
+	  --set log.remote.copy.max.lag.ms=3600000 --set disk.reserved.bytes=268435456
 
 cluster: build ## three brokers in the foreground on ./data/cluster; clients at localhost:9092, 9094 and 9096; SECURE=1 adds TLS, logins and ACLs
 	@exec $(SHELL) cmd/cluster.sh $(BIN)

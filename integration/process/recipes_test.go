@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -169,4 +170,23 @@ func TestMappedPortRecipe(t *testing.T) {
 	recipe := kit.Recipe(t, developmentPage, "A port that is mapped after the start", "sh")
 	out := w.run("bash", "-e", "-c", dockerStandIn+recipe+`strandline cluster status -b "$bootstrap"`)
 	require.Regexp(t, `active .* `+mapped, out)
+}
+
+// `make run` must open the data of earlier releases, and show the backup as the manual's examples do.
+func TestMakeRunKeepsItsFoldersAndSettings(t *testing.T) {
+	t.Parallel()
+	line, err := exec.Command(kit.Tool(t, "make"), "-C", "../..", "-s", "-n", "-o", "build", "run", "BIN=strandline").Output()
+	require.NoError(t, err)
+	cmd := exec.Command("sh", "-c", strings.TrimSpace(string(line))+" --check-config")
+	cmd.Dir = t.TempDir()
+	require.NoError(t, os.Symlink(kit.Binary(t), filepath.Join(cmd.Dir, "strandline")))
+	settings, err := cmd.CombinedOutput()
+	require.NoError(t, err, "%s", settings)
+	for key, value := range map[string]string{
+		"log.dirs": "data/logs", "metadata.log.dir": "data/metadata", "remote.cache.dir": "data/cache", "remote.store.url": "file://.*/data/tier",
+		"log.remote.storage.compacted.enable": "true", "log.remote.copy.max.lag.ms": "3600000", "disk.reserved.bytes": "268435456",
+		"group.initial.rebalance.delay.ms": "0", "schema.registry.listeners": "http://localhost:8081",
+	} {
+		require.Regexp(t, "(?m)^"+key+" += "+value+" ", string(settings))
+	}
 }
