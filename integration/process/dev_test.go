@@ -52,7 +52,7 @@ func TestDevServesEverythingAndLeavesNothing(t *testing.T) {
 		require.Empty(t, advice)
 	}
 	sh.does("hello\n", "produce", "t")
-	require.NotRegexp(t, "would lose|not covered", sh.does("", "tier", "status"))
+	require.NotRegexp(t, "would lose|not covered|by mistake", sh.does("", "tier", "status"))
 	code, page := s.Get("/console/tier")
 	require.Equal(t, http.StatusOK, code)
 	require.NotContains(t, page, "backup")
@@ -65,7 +65,10 @@ func TestDevServesEverythingAndLeavesNothing(t *testing.T) {
 	require.NoError(t, err)
 	require.JSONEq(t, "[]", string(subjects))
 	sh.does("", "topic", "create", "wanted", "--config", "remote.copy.max.lag.ms=60000")
-	require.Contains(t, sh.does("", "tier", "status"), "would lose", "a topic asks for a backup")
+	require.Regexp(t, "(?s)would lose.*by mistake", sh.does("", "tier", "status"), "a topic asks for a backup")
+	sh.does(strings.Repeat("x\n", 1200), "produce", "t")
+	_, page = s.Get("/console/tier")
+	require.Contains(t, page, "would lose <strong>1,200 records")
 
 	require.Zero(t, s.Stop())
 	require.NotRegexp(t, "level=(WARN|ERROR)", s.Log())

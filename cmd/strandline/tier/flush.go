@@ -90,7 +90,7 @@ func printBackupStatus(w io.Writer, b *report.Backup, damage []report.DamagedObj
 	if b == nil || b.Waived && b.MetadataError == "" {
 		return
 	}
-	fmt.Fprintf(w, "\nif all disks were lost now, tiered topics would lose %s\n", ops.DataAtRiskText(b, damage))
+	fmt.Fprintf(w, "\nif all disks were lost now, tiered topics would lose %s\n", ops.DataAtRiskText(b, damage, output.Pluralize))
 	if b.MetadataError != "" {
 		fmt.Fprintln(w, "metadata or group offsets do not reach the store:", b.MetadataError)
 	}

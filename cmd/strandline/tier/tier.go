@@ -106,7 +106,8 @@ func tierStatus(ctx context.Context, c *client.Flags, args []string, prices conf
 		printTierPartitions(w, status.Partitions)
 	}
 	printBackupStatus(w, status.Backup, status.Damage)
-	if window := status.Store.RecoveryWindowMs; window != nil && *window == 0 && len(status.Partitions) > 0 {
+	wantsBackup := status.Backup == nil || !status.Backup.Waived
+	if window := status.Store.RecoveryWindowMs; window != nil && *window == 0 && wantsBackup && len(status.Partitions) > 0 {
 		fmt.Fprintln(w, "\nremote.recovery.window.ms is 0, so records that are deleted by mistake cannot be brought back")
 	}
 	if len(status.Deleting) > 0 {

@@ -12,7 +12,7 @@ import (
 )
 
 // NoZonesText is printed if the tier's status has no traffic between zones.
-const NoZonesText = "traffic between zones is not counted: that needs brokers of 0.5 or later with a broker.rack"
+const NoZonesText = "traffic between zones is not counted: that needs brokers with a broker.rack"
 
 // zoneTopicsMax is how many topics the table of cross-zone traffic lists.
 const zoneTopicsMax = 20

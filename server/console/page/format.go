@@ -28,7 +28,7 @@ var templateFuncs = template.FuncMap{
 	"tone":        GroupStateClass,
 	"problem":     newErrorBox,
 	"count":       formatCount,
-	"counted":     countWithNoun,
+	"counted":     CountWithNoun,
 	"bytes":       numberFormatter(func(n float64) string { return units.Bytes(int64(n)) }),
 	"rate":        numberFormatter(func(n float64) string { return units.Bytes(int64(math.Round(n))) + "/s" }),
 	"millis":      numberFormatter(func(n float64) string { return units.Millis(int64(n)) }),
@@ -97,7 +97,8 @@ func formatCount(v any) string {
 	})(v)
 }
 
-func countWithNoun(v any, noun string) string {
+// CountWithNoun formats a number with thousands separators, followed by its noun.
+func CountWithNoun(v any, noun string) string {
 	n := formatCount(v)
 	if n != "1" {
 		noun += "s"

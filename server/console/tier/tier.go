@@ -20,9 +20,13 @@ import (
 var files embed.FS
 
 var views = page.NewViews(files, template.FuncMap{
-	"bill": tier.FormatCostEstimate, "loss": tier.DataAtRiskText, "whyNoCost": tier.WhyNoCostEstimate, "tuning": func() string { return tier.ProducerTuningAdvice },
+	"bill": tier.FormatCostEstimate, "loss": lossText, "whyNoCost": tier.WhyNoCostEstimate, "tuning": func() string { return tier.ProducerTuningAdvice },
 	"zoneBill": tier.FormatCrossZoneBill, "zoneItem": tier.FormatCrossZoneBillItem, "zoneCost": tier.ZoneCostText, "switchText": tier.BucketPathSavingText,
 })
+
+func lossText(b *report.Backup, damage []report.DamagedObjects) string {
+	return tier.DataAtRiskText(b, damage, func(n int64, noun string) string { return page.CountWithNoun(n, noun) })
+}
 
 // Routes adds the page to mux.
 func Routes(mux *http.ServeMux) { mux.HandleFunc("GET "+page.Tier.Path, serveTier) }
