@@ -24,7 +24,7 @@ func schemaRegistryKeys() []Key {
 		defineKey("schema.registry.listeners", List, "", nil,
 			"HTTP or HTTPS addresses of the built-in schema registry, such as `http://localhost:8081`. HTTPS uses the admin listener's TLS settings.").notInKafka(),
 		defineKey("schema.registry.listeners.optional", Bool, "false", nil,
-			"Whether the broker starts, with a warning, if an address of schema.registry.listeners is in use.").notInKafka(),
+			"Whether the broker starts, with a warning, if an address of schema.registry.listeners is in use, or if the broker is secured and has no login that HTTP can carry.").notInKafka(),
 	}
 }
 
