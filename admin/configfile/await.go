@@ -40,6 +40,9 @@ func Await(ctx context.Context, name string, waiting func(reason string)) error 
 
 // whyIncomplete returns "" for a file that ends with EndLine.
 func whyIncomplete(name string) string {
+	if info, err := os.Stat(name); err == nil && !info.Mode().IsRegular() {
+		return "it is not a regular file" // opening a pipe would block, and ignore a stop
+	}
 	text, err := textfile.Read(name)
 	switch {
 	case errors.Is(err, os.ErrNotExist):

@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -31,4 +32,10 @@ func TestAwaitSaysEachReasonOnce(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	require.ErrorIs(t, Await(ctx, name+".yaml", func(string) { cancel() }), context.Canceled)
 	require.ErrorContains(t, Await(t.Context(), name+".conf", nil), ".properties")
+}
+
+func TestAwaitOpensNoPipe(t *testing.T) {
+	name := filepath.Join(t.TempDir(), "a.properties")
+	require.NoError(t, syscall.Mkfifo(name, 0o600))
+	require.Equal(t, "it is not a regular file", whyIncomplete(name))
 }

@@ -11,7 +11,7 @@ import (
 	"strandline/metadata/config"
 )
 
-// Dev is the lowest layer of the configuration under `server --dev`. The layer does no I/O.
+// Dev is the lowest layer of the configuration under `server --dev`. The layer writes nothing.
 type Dev struct {
 	// Dir holds the data. AbsDir is the same folder as an absolute path.
 	Dir, AbsDir string
@@ -21,7 +21,11 @@ type Dev struct {
 	AllAddresses bool
 }
 
-const storeKey = "remote.store.url"
+const (
+	storeKey         = "remote.store.url"
+	tierCompactedKey = "log.remote.storage.compacted.enable"
+	staysAlone       = "stays after the stop, but the rest of the data is temporary, so a later start cannot use it; --data-dir keeps all data"
+)
 
 // addDevDefaults adds the defaults of --dev to the keys that the user has set.
 func (l *mergedConfig) addDevDefaults(d Dev) error {
@@ -30,12 +34,20 @@ func (l *mergedConfig) addDevDefaults(d Dev) error {
 		return fmt.Errorf("%s is set by %s, but the data of --dev is temporary, so the store would stay claimed by a cluster that is gone; "+
 			"add --data-dir FOLDER, or remove the key", storeKey, p.where)
 	}
-	for _, key := range []string{"log.dirs", "metadata.log.dir"} {
-		if d.Temporary && overrides(set, key) {
-			l.warn(key, "%s stays after the stop, but the rest of the data is temporary, so a later start cannot use it; --data-dir keeps all data", key)
-		}
+	defaults := d.defaults(set)
+	switch logs, metadata := overrides(set, "log.dirs"), overrides(set, "metadata.log.dir"); {
+	case !d.Temporary:
+	case logs && metadata:
+		// This cluster outlives the stop. Records that moved to a temporary tier would be lost.
+		delete(defaults, storeKey)
+		delete(defaults, tierCompactedKey)
+		l.warn(storeKey, "log.dirs and metadata.log.dir stay after the stop, so --dev gives them no temporary tier; --data-dir gives them one that stays")
+	case logs:
+		l.warn("log.dirs", "log.dirs %s", staysAlone)
+	case metadata:
+		l.warn("metadata.log.dir", "metadata.log.dir %s", staysAlone)
 	}
-	for key, value := range d.defaults(set) {
+	for key, value := range defaults {
 		if !overrides(set, key) {
 			set[key] = Property{Value: value, Source: "--dev", where: "--dev"}
 		}
@@ -66,10 +78,10 @@ func (d Dev) defaults(set map[string]Property) map[string]string {
 		"schema.registry.listeners.optional": "true",
 		"console.enable":                     config.ConsoleOn,
 
-		"group.initial.rebalance.delay.ms":    "0",
-		"disk.reserved.bytes":                 "16777216",
-		"log.remote.storage.compacted.enable": "true",
-		"log.remote.copy.max.lag.ms":          "-1", // waives the backup, and so the advice about it
+		"group.initial.rebalance.delay.ms": "0",
+		"disk.reserved.bytes":              "16777216",
+		tierCompactedKey:                   "true",
+		"log.remote.copy.max.lag.ms":       "-1", // waives the backup, and so the advice about it
 	}
 	if set[config.AttachURLKey].Value != "" {
 		delete(defaults, storeKey) // an attached node has no tier of its own

@@ -6,7 +6,7 @@
 // the warnings about a value that is probably a mistake. May not touch: the meaning of
 // a key, which belongs to metadata/config or to the command.
 //
-// Goroutines: none. Files: it reads those that the caller names.
+// Goroutines: none. Files: it reads those that the caller names, and looks into the folders of --dev.
 //
 // Errors: textfile.ErrEncoding for text that cannot be decoded. Any other error names
 // the line or key to correct.

@@ -74,14 +74,14 @@ func (s Sources) load() (*mergedConfig, error) {
 }
 
 // shouldWarnIfEmpty reports whether to warn that an empty value leaves key unset. Keys with a default are excluded, because for
-// them an empty value is either meaningful or an error. So is broker.rack, which Kubernetes leaves empty on a node without a
-// zone.
+// them an empty value is either meaningful or an error. So are broker.rack, which Kubernetes leaves empty on a node without a
+// zone, and replica.selector.class, whose empty value overrides the chart's.
 func shouldWarnIfEmpty(key string) bool {
 	k, known := config.BrokerKey(key)
-	return known && k.Effect == config.Effective && !k.HasDefault && key != "broker.rack"
+	return known && k.Effect == config.Effective && !k.HasDefault && key != "broker.rack" && key != "replica.selector.class"
 }
 
-// Parse merges the sources and checks every key. It reads the files and nothing else.
+// Parse merges the sources and checks every key. It reads the files, looks into the folders of --dev, and writes nothing.
 func Parse(s Sources) (config.Broker, []config.Warning, map[string]Property, error) {
 	l, err := s.load()
 	if err != nil {
@@ -99,7 +99,10 @@ func Parse(s Sources) (config.Broker, []config.Warning, map[string]Property, err
 	if err != nil {
 		return b, warnings, l.set, addSourceToErrors(err, l.set)
 	}
-	return b, warnings, l.set, nil
+	if s.Dev != nil {
+		err = s.Dev.checkFolders(b)
+	}
+	return b, warnings, l.set, err
 }
 
 // addSourceToErrors adds to each error the file or environment variable that set its key.

@@ -223,7 +223,7 @@ func TestNoEmptyValueSilentlyBecomesTheDefault(t *testing.T) {
 		b, warnings, _, err := Parse(Sources{Sets: []string{k.Name + "="}})
 		_, applied := b.Static[k.Name]
 		if err == nil && k.Effect == config.Effective {
-			require.Equal(t, applied || k.Name == "broker.rack", len(warnings) == 0, k.Name)
+			require.Equal(t, applied || k.Name == "broker.rack" || k.Name == "replica.selector.class", len(warnings) == 0, k.Name)
 		}
 	}
 	for _, text := range []string{"", "{}", "---\n---\n", "<<: {}", `admin.listeners: ""`, "admin.listeners: []"} {

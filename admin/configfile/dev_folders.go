@@ -1,0 +1,45 @@
+package configfile
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"strandline/metadata/config"
+)
+
+// checkFolders keeps --dev away from the data of another broker.
+func (d Dev) checkFolders(b config.Broker) error {
+	temporaryLogs := d.Temporary && sameDir(b.LogDirs[0], filepath.Join(d.Dir, "logs"))
+	if temporaryLogs && holdsBrokerData(b.MetadataLogDir) {
+		return fmt.Errorf("metadata.log.dir=%s holds a cluster's metadata, but the logs of --dev are temporary, so its topics would have no records; "+
+			"set that cluster's log.dirs too, or remove the key", b.MetadataLogDir)
+	}
+	temporaryMetadata := d.Temporary && sameDir(b.MetadataLogDir, filepath.Join(d.Dir, "metadata"))
+	if used := slices.IndexFunc(b.LogDirs, holdsBrokerData); temporaryMetadata && used >= 0 {
+		return fmt.Errorf("%s in log.dirs holds a cluster's logs, but the metadata of --dev is temporary and new; "+
+			"set that cluster's metadata.log.dir too, or remove the key", b.LogDirs[used])
+	}
+	isDataDir := func(dir string) bool { return sameDir(dir, d.Dir) }
+	configured := isDataDir(b.MetadataLogDir) || slices.ContainsFunc(b.LogDirs, isDataDir)
+	if holdsBrokerData(d.Dir) && !configured {
+		// Kafka does not start with folders in its log directory that are no partitions.
+		return fmt.Errorf("%s is a log or metadata directory of another broker, whose records --dev would not serve; "+
+			"give --data-dir or KAFKA_LOG_DIRS an empty folder or volume", d.Dir)
+	}
+	return nil
+}
+
+// holdsBrokerData reports whether dir is a log or metadata directory, of Strandline or of Kafka.
+func holdsBrokerData(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, "meta.properties"))
+	return err == nil
+}
+
+// sameDir reports whether two paths are equal, or lead to one existing folder.
+func sameDir(a, b string) bool {
+	infoA, errA := os.Stat(a)
+	infoB, errB := os.Stat(b)
+	return filepath.Clean(a) == filepath.Clean(b) || errA == nil && errB == nil && os.SameFile(infoA, infoB)
+}
