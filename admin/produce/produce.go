@@ -80,7 +80,8 @@ func AddAdviceToError(topic string, partition int32, recordLabel string, cause e
 	case errors.Is(cause, kerr.InvalidTimestamp):
 		return client.KafkaErrorf(kerr.InvalidTimestamp, "%s has a timestamp outside the topic's message.timestamp.before.max.ms and message.timestamp.after.max.ms; `strandline topic alter %s --config KEY=N` raises them", recordLabel, topic)
 	case errors.Is(cause, kerr.PolicyViolation): // the client library drops the broker's message
-		return client.KafkaErrorf(kerr.PolicyViolation, "topic %s refuses the write; a mirror topic is read-only until `strandline mirror promote`, and `strandline topic describe %s` names its mirror", topic, topic)
+		return client.KafkaErrorf(kerr.PolicyViolation, "topic %s refuses the write; a mirror topic is read-only until `strandline mirror promote`, "+
+			"and an attached one unless a new cluster runs `strandline tier attach --writable`; `strandline topic describe %s` names its mirror or its attach.mode", topic, topic)
 	case errors.Is(cause, kerr.UnknownTopicOrPartition) && partition < 0:
 		return client.TopicError(topic, cause)
 	case cause != nil && errors.As(cause, new(*kerr.Error)):

@@ -140,6 +140,9 @@ func TestAnAttachedClusterRefusesEveryWrite(t *testing.T) {
 
 	record := &kgo.Record{Topic: "orders", Value: []byte("x")}
 	require.ErrorIs(t, view.client().ProduceSync(t.Context(), record).FirstErr(), kerr.PolicyViolation)
+	_, stderr, code := view.Node(1).CLI("x\n", "produce", "orders")
+	require.Equal(t, 1, code)
+	require.Contains(t, stderr, "--writable")
 	var trim kadm.Offsets
 	trim.AddOffset("orders", 0, 1, -1)
 	trimmed, err := view.admin().DeleteRecords(t.Context(), trim)
