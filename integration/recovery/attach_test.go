@@ -201,11 +201,14 @@ func TestAttachingOnlyReadsABucket(t *testing.T) {
 	minio := kit.StartMinIO(t, "events")
 	withMinioGo := minio.Properties("minio-go")
 	withMinioGo["remote.store.driver"] = "minio"
-	for name, store := range map[string]map[string]string{
-		"s3": minio.Properties("aws"), "minio-go": withMinioGo,
-		"gs": objstoretest.StartFakeGCS(t).Properties("prod"), "azblob": objstoretest.StartAzurite(t).Properties("prod"),
+	for name, start := range map[string]func(*testing.T) map[string]string{
+		"s3":       func(*testing.T) map[string]string { return minio.Properties("aws") },
+		"minio-go": func(*testing.T) map[string]string { return withMinioGo },
+		"gs":       func(t *testing.T) map[string]string { return objstoretest.StartFakeGCS(t).Properties("prod") },
+		"azblob":   func(t *testing.T) map[string]string { return objstoretest.StartAzurite(t).Properties("prod") },
 	} {
 		t.Run(name, func(t *testing.T) {
+			store := start(t)
 			source := startSite(t, 1, store)
 			source.create("orders", 1)
 			source.fill("orders", 1, 2, "v")

@@ -37,8 +37,12 @@ var nightlyTests = table{
 		// The gate has one S3 server, MinIO.
 		"TestOnSeaweedFS", "TestOnVersity", "TestOnGarage",
 	},
-	// Minutes with a Java consumer. The gate has franz-go consumers cross a few steps.
-	"integration/recovery": {"TestEveryClientCrosses300Steps"},
+	"integration/recovery": {
+		// Minutes with a Java consumer. The gate has franz-go consumers cross a few steps.
+		"TestEveryClientCrosses300Steps",
+		// The same wrapper guards every driver. The gate has both S3 drivers and a directory.
+		"TestAttachingOnlyReadsABucket/(gs|azblob)",
+	},
 	// Comparisons with a running Apache Kafka.
 	"integration/compaction": {"TestLeavesWhatApacheKafkaLeaves"},
 	"integration/migration":  {"TestMigrationProcedure", "TestMirrorOfKafkaWithZooKeeper"},
