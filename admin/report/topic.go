@@ -47,6 +47,7 @@ type PartitionState struct {
 	LocalCompaction *LocalCompaction `json:"localCompaction,omitempty"`
 	OpenTransaction *OpenTransaction `json:"openTransaction,omitempty"`
 	TierCompaction  *TierCompaction  `json:"tierCompaction,omitempty"`
+	Attachment      *Attachment      `json:"attachment,omitempty"`
 }
 
 // ReplicaState is one broker's copy of a partition.

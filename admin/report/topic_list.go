@@ -1,6 +1,9 @@
 package report
 
-import "strandline/internal/cluster"
+import (
+	"strandline/internal/cluster"
+	"strandline/metadata/config"
+)
 
 // Paths of the status responses about all topics that the caller may describe, or about ?topic=NAME. They need no right on the
 // cluster, and only Kafka listeners serve them.
@@ -17,10 +20,14 @@ type TopicTraits struct {
 	// ReadOnly says that the topic refuses writes, trims and new partitions, for whatever reason.
 	ReadOnly bool `json:"readOnly,omitempty"`
 
-	// The other fields come from the topic's configs, so they need DescribeConfigs on it. Describe on the cluster shows Mirror too.
+	// The other fields come from the topic's configs, so they need DescribeConfigs on it. Describe on the cluster shows Mirror,
+	// Attached and AsOfMs too.
 	Mirror    string `json:"mirror,omitempty"`
 	Compacted bool   `json:"compacted,omitempty"`
 	Bucket    bool   `json:"bucket,omitempty"`
+	// Attached is the mode of a topic from another cluster's object store, and AsOfMs the time of its --as-of, or 0.
+	Attached config.AttachMode `json:"attached,omitempty"`
+	AsOfMs   int64             `json:"asOfMs,omitempty"`
 }
 
 // RecordCount is an upper bound of the records that consumers can read from a topic.

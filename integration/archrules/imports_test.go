@@ -198,7 +198,7 @@ var table = map[string][]string{
 		"internal/due", "internal/keystore", "broker/security/sasl", "broker/api", "broker/security/audit", "broker/coordruntime", "broker/groupcoord", "broker/storage/keyindex", "broker/partition", "broker/replication", "broker/replicaquota",
 		"broker/queuecoord", "broker/server", "broker/txncoord", "admin/report", "server/status", "internal/cluster", "metadata/image", "internal/ratelimit",
 		"metadata/watch", "tiering/archive", "tiering/backup", "tiering/billing", "tiering/compaction", "tiering/objstore", "tiering/rangecache",
-		"tiering/bundlestore", "tiering/remotelog", "tiering/sweep",
+		"tiering/attach", "tiering/bundlestore", "tiering/remotelog", "tiering/sweep", "metadata/config",
 	},
 
 	"cmd/strandline":          {"admin/client", "admin/output", "admin/release", "admin/usage", "server/console", "server/crash", "server/serve", "server/status/metrics", "broker/admin", "broker/api", "broker/storage/segment", "internal/disk", "tiering/manifest", "tiering/segmentobject"},
@@ -207,7 +207,7 @@ var table = map[string][]string{
 	"admin/usage":             {"admin/output"},
 	"admin/client":            {"schema/rest", "admin/output", "admin/usage", "admin/configfile", "admin/report", "broker/api", "broker/security/clientauth", "schema/registryclient", "internal/keystore", "internal/peer"},
 	"cmd/strandline/security": append([]string{"admin/authority", "admin/configfile"}, family...),
-	"cmd/strandline/server":   append([]string{"server/httpauth", "server/serve", "internal/background"}, family...),
+	"cmd/strandline/server":   append([]string{"server/httpauth", "server/serve", "internal/background", "tiering/recovery"}, family...),
 	"cmd/strandline/topic":    append([]string{"admin/topic", "metadata/placement"}, family...),
 	"cmd/strandline/acl":      append([]string{"admin/acl", "broker/security/authorizer"}, family...),
 	"cmd/strandline/user":     append([]string{"admin/user"}, family...),

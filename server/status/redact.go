@@ -74,22 +74,29 @@ func redactTier(f finding.Filter, t report.Tier) report.Tier {
 	t.Damage = editedCopy(t.Damage, func(d *report.DamagedObjects) { d.Error = f.RedactText(codeBadObject, d.Error) })
 	t.Partitions = editedCopy(t.Partitions, func(p *report.TierPartition) {
 		p.LastError, p.TierCompaction = f.RedactText("tiering-error", p.LastError), redactCompaction(f, p.TierCompaction)
-		if p.Attachment != nil {
-			p.Attachment = new(*p.Attachment)
-			p.Attachment.Waiting = f.RedactText("attached-topic-waits", p.Attachment.Waiting)
-		}
+		p.Attachment = redactAttachment(f, p.Attachment)
 	})
 	return t
 }
 
 func redactPartition(f finding.Filter, p report.PartitionState) report.PartitionState {
 	p.Offline, p.TierCompaction = f.RedactText(codeReplicaOffline, p.Offline), redactCompaction(f, p.TierCompaction)
+	p.Attachment = redactAttachment(f, p.Attachment)
 	if p.TierCompaction != nil {
 		p.Compaction = p.TierCompaction.Detail
 	} else { // the compaction text may end with the cleaner's error
 		p.Compaction = f.RedactText("local", p.Compaction)
 	}
 	return p
+}
+
+func redactAttachment(f finding.Filter, a *report.Attachment) *report.Attachment {
+	if a == nil {
+		return nil
+	}
+	a = new(*a)
+	a.Waiting = f.RedactText("attached-topic-waits", a.Waiting)
+	return a
 }
 
 func redactCompaction(f finding.Filter, c *report.TierCompaction) *report.TierCompaction {

@@ -63,8 +63,8 @@ func TestNoFreeTextReachesACallerWithHiddenTopics(t *testing.T) {
 	requireHidden(t, redactProbeResult, "Directory Findings") // an older release
 	requireHidden(t, redactTier, tier)
 	requireHidden(t, redactTier, tier+" Undeleted") // an older release
-	requireHidden(t, redactPartition, "Seals NextRetention Copies"+compaction)
-	requireHidden(t, redactPartition, "Seals NextRetention Copies TierCompaction")
+	requireHidden(t, redactPartition, "Seals NextRetention Copies Mode"+compaction)
+	requireHidden(t, redactPartition, "Seals NextRetention Copies Mode TierCompaction")
 	requireHidden(t, redactQueue, "Topic DeadLetterTopic")
 	requireHidden(t, redactVerification, "Store Run Key Problem Topic Unknown")
 }

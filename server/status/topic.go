@@ -83,6 +83,7 @@ func (r *Reporter) topicConfigOverrides(t *image.Topic) (list []report.ConfigSou
 func (r *Reporter) describePartition(t *image.Topic, index int32) report.PartitionState {
 	tp := cluster.TopicPartition{Topic: t.ID, Partition: index}
 	p := report.PartitionState{Partition: index, Leader: t.Partitions[index].Leader, LeaderEpoch: t.Partitions[index].LeaderEpoch}
+	p.Attachment = r.describeAttachment(t, tp, r.Now())
 	o, err := r.Replicas.DescribeReplica(tp)
 	if err != nil {
 		p.Offline = err.Error()

@@ -12,7 +12,7 @@ import (
 // traits reads the traits of topics from the metadata.
 func (r *Reporter) traits(_ context.Context, q Query) (map[string]report.TopicTraits, error) {
 	all := map[string]report.TopicTraits{}
-	seesMirrors := q.caller.MayList(access.Describe, access.Cluster, access.ClusterName)
+	seesCluster := q.caller.MayList(access.Describe, access.Cluster, access.ClusterName)
 	for t := range q.img.Topics() {
 		if !q.includesTopic(t) {
 			continue
@@ -22,8 +22,9 @@ func (r *Reporter) traits(_ context.Context, q Query) (map[string]report.TopicTr
 			settings := r.topicConfig(t)
 			traits.Compacted, traits.Bucket = settings.CleanupPolicy.Compact(), settings.Bucket
 		}
-		if seesMirrors || q.showsConfigs(t) {
+		if seesCluster || q.showsConfigs(t) {
 			traits.Mirror = t.Mirror()
+			traits.Attached, traits.AsOfMs = t.AttachMode(), t.AttachedAsOfMs()
 		}
 		all[t.Name] = traits
 	}
@@ -78,7 +79,7 @@ func (r *Reporter) recordCounts(ctx context.Context, q Query) (map[string]report
 			continue
 		}
 		mayBeCompacted := !q.showsConfigs(t) || r.topicConfig(t).CleanupPolicy.Compact()
-		counts[t.Name] = report.RecordCount{Offsets: sum.Offsets, Sparse: transactions || mayBeCompacted || t.IsMirror()}
+		counts[t.Name] = report.RecordCount{Offsets: sum.Offsets, Sparse: transactions || mayBeCompacted || t.IsMirror() || t.IsAttached()}
 	}
 	return counts, nil
 }

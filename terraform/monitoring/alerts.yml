@@ -397,6 +397,16 @@ groups:
           summary: "Mirror {{ $labels.mirror }} no longer exists, but its topics are still read-only."
           remedy: "Continue with `strandline mirror create` and the same name, make the topics writable with `strandline mirror failover`, or delete them."
 
+  - name: strandline-attach
+    rules:
+      - alert: StrandlineAttachmentWaiting
+        expr: sum by (job, reason) (strandline_attached_waiting_partitions) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Attached partitions do not follow their source, for the reason \"{{ $labels.reason }}\"."
+          remedy: "Run `strandline tier status` for the topics and the cause. Mend it, or delete the attached topic."
+
   - name: strandline-tables
     rules:
       - alert: StrandlineTableStopped

@@ -752,3 +752,18 @@ tests:
               summary: "Mirror old no longer exists, but its topics are still read-only."
               remedy: "Continue with `strandline mirror create` and the same name, make the topics writable with `strandline mirror failover`, or delete them."
       - {alertname: StrandlineMirrorDetached, eval_time: 160m, exp_alerts: []}
+
+  - interval: 1m
+    input_series:
+      - {series: 'strandline_attached_waiting_partitions{job="strandline", instance="a", reason="deleted"}', values: _x60 2+0x59 stale}
+      - {series: 'strandline_attached_waiting_partitions{job="strandline", instance="a", reason="store"}', values: _x50 9+0x9 stale}
+    alert_rule_test:
+      - {alertname: StrandlineAttachmentWaiting, eval_time: 59m, exp_alerts: []}
+      - alertname: StrandlineAttachmentWaiting
+        eval_time: 110m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: strandline, reason: deleted}
+            exp_annotations:
+              summary: "Attached partitions do not follow their source, for the reason \"deleted\"."
+              remedy: "Run `strandline tier status` for the topics and the cause. Mend it, or delete the attached topic."
+      - {alertname: StrandlineAttachmentWaiting, eval_time: 160m, exp_alerts: []}

@@ -123,6 +123,7 @@ type view struct {
 	BadObjects int
 	Total      topicUsage
 	Topics     page.Table[*topicUsage]
+	Attached   page.Table[*attachedTopic]
 	Uncovered  page.Table[report.UncoveredTopic]
 	ZoneTopics page.Table[*billing.ZoneTopic]
 }
@@ -139,6 +140,9 @@ func serveTier(w http.ResponseWriter, r *http.Request) {
 	v.Stale = c.Stale
 	v.Total = total
 	v.Topics = page.BuildTable(r, topics, usageListing(v.Cost != nil))
+	if v.Store.Attached {
+		v.Attached = page.BuildTable(r, attachedTopics(&v.Tier), attachedListing)
+	}
 	for _, d := range v.Damage {
 		v.BadObjects += d.Objects
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"strandline/admin/output"
+	"strandline/admin/report"
 	"strandline/admin/topic"
 	"strandline/admin/usage"
 	"strandline/metadata/config"
@@ -54,9 +55,16 @@ func configKeyMatcher(keys ...string) func(configRow) bool {
 
 func (c configRow) Title() string { return configSections[c.Section].Title }
 
-// SetByMirror reports whether clients cannot change the config of a mirror topic.
-func (c configRow) SetByMirror() bool {
-	return config.IsMirroredKey(c.Key) || config.IsMirrorStateKey(c.Key)
+// FixedFor reports whether clients cannot change the config, because the topic is a mirror topic or an attached one.
+func (c configRow) FixedFor(t report.TopicTraits) bool {
+	switch {
+	case t.Mirror != "":
+		return config.IsMirroredKey(c.Key) || config.IsMirrorStateKey(c.Key)
+	case t.Attached == config.NotAttached:
+		return false
+	}
+	ofTier := slices.Contains([]string{"remote.storage.enable", "remote.log.delete.on.disable", config.WritePathKey}, c.Key)
+	return ofTier || config.IsAttachStateKey(c.Key) || t.ReadOnly && config.IsMirroredKey(c.Key)
 }
 
 var configListing = page.TableSpec[configRow]{

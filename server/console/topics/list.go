@@ -41,6 +41,9 @@ func (t listRow) Marks() (marks []string) {
 	if t.Bucket {
 		marks = append(marks, "bucket")
 	}
+	if t.Attached != "" {
+		marks = append(marks, string(t.Attached))
+	}
 	if t.Mirror != "" {
 		marks = append(marks, "mirror")
 	} else if t.ReadOnly {

@@ -77,6 +77,7 @@ type topicView struct {
 	Total      struct{ Records, Local, Remote int64 }
 	Troubles   map[string]int // partitions by their Trouble
 	Held       []page.HeldUpload
+	Attachment page.Attachment // its Mode is "" unless the topic is attached
 	Legend     []legendEntry
 	Skyline    *partitionBarChart
 	Table      page.Table[partitionRow]
@@ -148,7 +149,7 @@ func partitionRows(t report.Topic, readers []*consumingGroup) []partitionRow {
 	rows := make([]partitionRow, len(t.Partitions))
 	for i, p := range t.Partitions {
 		at := positions[p.Partition]
-		row := partitionRow{PartitionState: p, Topic: t.Topic, Strip: newOffsetChart(p, t.Tiered, uploads, at)}
+		row := partitionRow{PartitionState: p, Topic: t.Topic, Strip: newOffsetChart(p, t.Tiered, uploads && p.Attachment == nil, at)}
 		row.Records, row.Positions = row.Strip.End-row.Strip.Start, at[:min(len(at), detailedGroupsMax)]
 		for _, g := range at {
 			row.Lag = maxKnown(row.Lag, g.Behind)
@@ -186,6 +187,9 @@ func (v *topicView) summarize(rows []partitionRow) {
 		}
 		if t := p.OpenTransaction; t != nil && t.HeldSegments > 0 {
 			v.Held = append(v.Held, page.HeldUpload{Topic: p.Topic, Partition: p.Partition, OpenTransaction: t})
+		}
+		if p.Attachment != nil {
+			v.Attachment.Add(p.Partition, p.Attachment)
 		}
 		for _, l := range p.Strip.Lanes {
 			lanes[l.Name] = true

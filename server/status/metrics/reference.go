@@ -67,7 +67,7 @@ func describeMetrics() ([]metricDesc, error) {
 	audit.New(nil, r)
 	rest.New(nil, nil, r)
 	r.MustRegister(buildInfo("", ""), hungDisks(nil, nil), Cluster(nil), StoreCostCollector(nil), CrossZoneTrafficCollector(nil), CoordinatorViews(nil, nil), Groups(nil), GroupLagCollector(nil, nil, nil), Transactions(nil), TierCompaction(nil))
-	r.MustRegister(new(queuecoord.Queues), Mirrors(MirrorInputs{}))
+	r.MustRegister(new(queuecoord.Queues), Mirrors(MirrorInputs{}), Attachments(AttachmentInputs{}))
 	r.MustRegister(slices.Concat(
 		Replicas(nil, nil), FetchSessions(nil), TierThrottleCollectors(nil, nil), new(rangecache.Cache).Collectors(), new(backup.Writer).Collectors(),
 		remotelog.New(remotelog.Config{}).Collectors(), archive.New(archive.Config{}).Collectors(),
