@@ -152,6 +152,11 @@ func printBanner(out io.Writer, command, version string, b config.Broker, announ
 		fmt.Fprintf(out, "  admin      %s\n  data       %s\n\nTry, in another terminal:\n  %s cluster status%s\n", announcement.Admin, b.MetadataLogDir, command, flag)
 		return
 	}
+	first := fmt.Sprintf("echo hello | %[1]s produce greetings%[2]s\n  %[1]s consume greetings --exit-at-end%[2]s", command, flag)
+	if b.Store.Attached {
+		announcement.Tier += " (another cluster's, which is only read)"
+		first = fmt.Sprintf("%s topic list%s", command, flag)
+	}
 	if announcement.Temporary != "" {
 		announcement.Tier += "\n  temporary  " + announcement.Temporary + " (removed at the stop; --data-dir keeps the data)"
 	}
@@ -166,10 +171,9 @@ func printBanner(out io.Writer, command, version string, b config.Broker, announ
   tier       %s
 
 Try, in another terminal:
-  echo hello | %[5]s produce greetings%[6]s
-  %[5]s consume greetings --exit-at-end%[6]s
+  %[9]s
   %[5]s tier status%[6]s
-`, strings.Join(announcement.Listeners, ", "), announcement.Admin, announcement.Data, announcement.Tier, command, flag, announcement.Console, schemas)
+`, strings.Join(announcement.Listeners, ", "), announcement.Admin, announcement.Data, announcement.Tier, command, flag, announcement.Console, schemas, first)
 	if member {
 		fmt.Fprintf(out, "  %s cluster status%s\n", command, flag)
 	}

@@ -19,10 +19,10 @@ func (n *Node) startBackup(context.Context) error {
 		Damage: n.remote.Damage, ExpediteUpload: n.archiver.ExpediteUpload, UploadError: n.archiver.LastError, ManifestCovers: n.sweeper.ManifestCovers, Logger: n.cfg.Logger, Now: n.cfg.Now,
 	})
 	n.flushes = &backup.Flusher{Writer: n.backup, CatchUp: n.catchUpCatalog, Mesh: n.mesh, OnFullDisks: n.replicas.Space.ReplicasOnFullDisks}
-	n.registry.MustRegister(n.backup.Collectors()...)
 	if n.attached() {
 		return nil
 	}
+	n.registry.MustRegister(n.backup.Collectors()...)
 	n.flushes.RegisterHandler()
 	n.backup.Start(n.flushes.FlushFullDisks)
 	unsubscribe := n.meta.Subscribe(n.backup.MetadataChanged)

@@ -81,6 +81,8 @@ type Config struct {
 	LogLevel *slog.LevelVar
 	// Console has the pages of the web console. Nil: the node serves none.
 	Console *httpauth.Pages
+	// Attach, if set, is carried out before the node is ready. It needs remote.attach.url.
+	Attach *recovery.Request
 	// Store, if set, is used instead of the object store configured in Broker.Store. It is for tests.
 	Store objstore.Store
 	// Registry replaces the node's own registry of metrics, for tests.
@@ -219,6 +221,9 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	n.watchDisks()
 	n.keepMetadataSpaceReserved(onDisk)
 	if !cfg.Broker.HasRole(config.RoleBroker) {
+		if cfg.Attach != nil {
+			return nil, &ExitError{Code: ExitConfig, Err: errors.New("--attach needs a broker, but process.roles names none")}
+		}
 		if err := n.startController(ctx, began); err != nil {
 			return nil, err
 		}
@@ -285,6 +290,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		n.startMirrors,
 		n.attachBrokerToStatusReporter,
 		n.openConsole,
+		n.attachAtStart,
 	} {
 		if err := part(ctx); err != nil {
 			return nil, err

@@ -13,6 +13,7 @@ import (
 	"strandline/metadata/config"
 	"strandline/server/httpauth"
 	"strandline/server/ready"
+	"strandline/tiering/recovery"
 )
 
 // shutdownTimeout bounds a clean shutdown, so that the process exits within 10 s of the
@@ -26,6 +27,7 @@ type Process struct {
 	Stdout, Stderr  io.Writer
 	Stop            <-chan struct{} // closed by the first signal
 	Console         *httpauth.Pages
+	Attach          *recovery.Request // nil without --attach
 }
 
 // Run is the server command: it starts a node, serves until p.Stop is closed or
@@ -56,7 +58,7 @@ func Run(src configfile.Sources, p Process) error {
 		}
 	}()
 	n, err := Start(ctx, Config{
-		Broker: broker, Version: p.Version, Commit: p.Commit, Logger: logger, LogLevel: level, Hook: stepHook(), Console: p.Console,
+		Broker: broker, Version: p.Version, Commit: p.Commit, Logger: logger, LogLevel: level, Hook: stepHook(), Console: p.Console, Attach: p.Attach,
 		Listening: func() { notifySystemd(logger) }, Failed: func(err error) { cancel(err) },
 	})
 	if err != nil {

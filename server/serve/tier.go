@@ -25,7 +25,6 @@ func (n *Node) startArchive(context.Context) error {
 		ConfirmRewrite: n.location.ConfirmRewrite,
 		UploadDeadline: b.TierUploadDeadline, Permit: n.location.MayUpload, Scratch: n.scratch.Create, Hook: n.cfg.Hook, Logger: n.cfg.Logger, Now: n.cfg.Now,
 	})
-	n.registry.MustRegister(n.archiver.Collectors()...)
 	n.registry.MustRegister(metrics.TierThrottleCollectors(&n.tierLimits.fetch, &n.tierLimits.copy)...)
 
 	n.sweeper = sweep.New(sweep.Config{
@@ -40,6 +39,7 @@ func (n *Node) startArchive(context.Context) error {
 	if n.attached() {
 		return nil
 	}
+	n.registry.MustRegister(n.archiver.Collectors()...)
 	n.ownership.Start()
 	n.onClose("claim to the object store", n.ownership.Close) // released after the components that use the store have closed
 	n.archiver.Start()

@@ -18,8 +18,10 @@ import (
 	"strandline/admin/output"
 	"strandline/admin/usage"
 	"strandline/internal/background"
+	"strandline/metadata/config"
 	"strandline/server/httpauth"
 	"strandline/server/serve"
+	"strandline/tiering/recovery"
 )
 
 // Command returns `strandline server`. The console argument builds the web console pages that the server serves.
@@ -27,6 +29,7 @@ func Command(version, commit string, console func() *httpauth.Pages) *cobra.Comm
 	var files, sets []string
 	var checkConfig, dev bool
 	var dataDir, awaited string
+	var attach attachFlags
 	cmd := &cobra.Command{
 		Use:   "server",
 		Short: "Run a broker",
@@ -39,8 +42,12 @@ func Command(version, commit string, console func() *httpauth.Pages) *cobra.Comm
 			"a directory as its tier, no rebalance delay and no backup. Every other source overrides these\n" +
 			"defaults. KAFKA_* and KAFKA_CFG_* variables then set keys too, below STRANDLINE_*, and\n" +
 			"KAFKA_LOG_DIRS stands for --data-dir. With " + allAddressesEnv + "=true, which the image\n" +
-			"sets, it listens on all addresses.",
+			"sets, it listens on all addresses.\n\n" +
+			"--attach sets remote.attach.url in place of that tier, and does what `tier attach --execute` does\n" +
+			"before the broker is ready. It only gets and lists objects. A later start with the same flags and\n" +
+			"--data-dir keeps the topics, and adds those that the source has gained.",
 		Example: "  strandline server --dev\n" +
+			"  strandline server --dev --attach s3://events/prod --topic orders --as-of 2026-12-30T09:00:00Z\n" +
 			"  strandline server --config server.properties --set log.level=debug",
 		Args: usage.ExactArgs(0, "no argument"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -48,8 +55,14 @@ func Command(version, commit string, console func() *httpauth.Pages) *cobra.Comm
 			if cmd.Flags().Changed("data-dir") && (!dev || dataDir == "") {
 				return usage.Errorf("--data-dir takes a folder and goes with --dev; otherwise set log.dirs, metadata.log.dir and remote.cache.dir")
 			}
+			attachment, err := attach.parse(cmd, dev)
+			if err != nil {
+				return err
+			}
+			if attachment != nil {
+				src.Sets = append(src.Sets, config.AttachURLKey+"="+attach.url)
+			}
 			if dev {
-				var err error
 				if src.Dev, err = devLayer(cmp.Or(dataDir, configfile.KafkaDataDir(src.Environ))); err != nil {
 					return err
 				}
@@ -60,7 +73,7 @@ func Command(version, commit string, console func() *httpauth.Pages) *cobra.Comm
 			if checkConfig {
 				return AsExitError(printConfig(src))
 			}
-			return AsExitError(runServer(cmd.Context(), src, awaited, version, commit, console()))
+			return AsExitError(runServer(cmd.Context(), src, awaited, version, commit, console(), attachment))
 		},
 	}
 	f := cmd.Flags()
@@ -70,6 +83,7 @@ func Command(version, commit string, console func() *httpauth.Pages) *cobra.Comm
 	f.BoolVar(&dev, "dev", false, "use the defaults for development and tests; the data is temporary without --data-dir")
 	f.StringVar(&dataDir, "data-dir", "", "`FOLDER` in which --dev keeps its data")
 	f.StringVar(&awaited, "await-config", "", "wait until `FILE` exists and its last line is \""+configfile.EndLine+"\", then read it as the last --config")
+	attach.addTo(cmd)
 	return cmd
 }
 
@@ -92,7 +106,7 @@ func AsExitError(err error) error {
 
 // runServer serves until ctx ends or SIGHUP arrives. A closing terminal can send SIGHUP twice, so it never cuts a stop short.
 // It first waits for the file awaited, if that is not "".
-func runServer(ctx context.Context, src configfile.Sources, awaited, version, commit string, console *httpauth.Pages) error {
+func runServer(ctx context.Context, src configfile.Sources, awaited, version, commit string, console *httpauth.Pages, attach *recovery.Request) error {
 	if !signal.Ignored(syscall.SIGHUP) { // a handler would undo nohup
 		hungUp, stop := signal.NotifyContext(ctx, syscall.SIGHUP)
 		defer stop()
@@ -117,7 +131,7 @@ func runServer(ctx context.Context, src configfile.Sources, awaited, version, co
 	}
 	background.Enable()
 	go background.TrimMemory(ctx.Done())
-	return serve.Run(src, serve.Process{Command: os.Args[0], Version: version, Commit: commit, Stdout: os.Stdout, Stderr: os.Stderr, Stop: ctx.Done(), Console: console})
+	return serve.Run(src, serve.Process{Command: os.Args[0], Version: version, Commit: commit, Stdout: os.Stdout, Stderr: os.Stderr, Stop: ctx.Done(), Console: console, Attach: attach})
 }
 
 func printConfig(src configfile.Sources) error {
