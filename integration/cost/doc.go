@@ -25,6 +25,8 @@
 //     for 1 MiB of each partition, and decodes nothing. The producer sends 1 KB a millisecond.
 //     Plain GETs ask for 8 MiB, and plain PUTs send 16 MiB. The store is in memory and verifies
 //     no checksums. If busy-cores is near the number of cores, they were the limit.
+//   - Attach, a load of Tier: each of 1,000 partitions has one object, and the time runs from the
+//     start of the process. The readers on the source and on the attached broker take turns.
 //   - Mirror: 8 partitions hold uncompressed records of 1 kB. CPU time covers the tool and the
 //     target broker. MirrorMaker logs an error about checkpoints, because they are turned off.
 //   - Drain: one of four brokers is emptied of a topic with 12 partitions of three replicas.

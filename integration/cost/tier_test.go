@@ -47,6 +47,10 @@ func BenchmarkTier(b *testing.B) {
 	b.Run("FirstFetch", firstFetch)
 	b.Run("Tail", func(b *testing.B) { readerWithTail(b, size) })
 	b.Run("Upload", bySegment(backlog, size/2))
+	b.Run("Attach", func(b *testing.B) {
+		b.Run("FirstRecord", attachedFirstRecord)
+		b.Run("Reader", func(b *testing.B) { attachedReader(b, size/2) })
+	})
 	b.Run("CopyLimit", func(b *testing.B) { copyLimit(b, size/2) })
 	b.Run("FetchLimit", func(b *testing.B) { fetchLimit(b, size/2) })
 }
