@@ -22,6 +22,7 @@ type Dev struct {
 }
 
 const (
+	devSource        = "--dev"
 	storeKey         = "remote.store.url"
 	tierCompactedKey = "log.remote.storage.compacted.enable"
 	staysAlone       = "stays after the stop, but the rest of the data is temporary, so a later start cannot use it; --data-dir keeps all data"
@@ -49,7 +50,7 @@ func (l *mergedConfig) addDevDefaults(d Dev) error {
 	}
 	for key, value := range defaults {
 		if !overrides(set, key) {
-			set[key] = Property{Value: value, Source: "--dev", where: "--dev"}
+			set[key] = Property{Value: value, Source: devSource, where: devSource}
 		}
 	}
 	return nil

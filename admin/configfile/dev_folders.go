@@ -10,7 +10,7 @@ import (
 )
 
 // checkFolders keeps --dev away from the data of another broker.
-func (d Dev) checkFolders(b config.Broker) error {
+func (d Dev) checkFolders(b config.Broker, set map[string]Property) error {
 	temporaryLogs := d.Temporary && sameDir(b.LogDirs[0], filepath.Join(d.Dir, "logs"))
 	if temporaryLogs && holdsBrokerData(b.MetadataLogDir) {
 		return fmt.Errorf("metadata.log.dir=%s holds a cluster's metadata, but the logs of --dev are temporary, so its topics would have no records; "+
@@ -28,7 +28,22 @@ func (d Dev) checkFolders(b config.Broker) error {
 		return fmt.Errorf("%s is a log or metadata directory of another broker, whose records --dev would not serve; "+
 			"give --data-dir or KAFKA_LOG_DIRS an empty folder or volume", d.Dir)
 	}
+	if set[storeKey].Source == devSource && d.ranWithOtherSettings(b) {
+		return fmt.Errorf("%s has logs but no tier folder, so a broker with other settings wrote it, and the default retention could delete its records; "+
+			"start that broker with its own configuration, or accept the defaults with --set %s=%s", d.Dir, storeKey, b.Store.URL)
+	}
 	return nil
+}
+
+// ranWithOtherSettings reports whether Dir has partitions but lacks the tier that --dev makes before the first one.
+// The folder ./data is exempt, because a broker without any settings opens it too.
+func (d Dev) ranWithOtherSettings(b config.Broker) bool {
+	logs := filepath.Join(d.Dir, "logs")
+	if _, err := os.Stat(filepath.Join(d.Dir, "tier")); err == nil || sameDir(d.Dir, "data") || !sameDir(b.LogDirs[0], logs) {
+		return false
+	}
+	entries, _ := os.ReadDir(logs) // the node reports a folder that it cannot read
+	return holdsBrokerData(logs) && slices.ContainsFunc(entries, os.DirEntry.IsDir)
 }
 
 // holdsBrokerData reports whether dir is a log or metadata directory, of Strandline or of Kafka.

@@ -48,3 +48,26 @@ func TestDevLeavesAnotherBrokersFoldersAlone(t *testing.T) {
 		}
 	}
 }
+
+func TestDevRefusesLogsThatOtherSettingsKept(t *testing.T) {
+	parent := t.TempDir()
+	dir := filepath.Join(parent, "data")
+	parse := func(sets ...string) error {
+		_, _, _, err := Parse(Sources{Dev: &Dev{Dir: dir, AbsDir: dir}, Sets: sets})
+		return err
+	}
+	require.NoError(t, os.MkdirAll(filepath.Join(dir, "logs"), 0o700))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "logs", "meta.properties"), nil, 0o600))
+	require.NoError(t, parse(), "a first start was interrupted")
+
+	require.NoError(t, os.Mkdir(filepath.Join(dir, "logs", "orders-0"), 0o700))
+	remedy := "remote.store.url=file://" + dir + "/tier"
+	require.ErrorContains(t, parse(), remedy)
+	require.NoError(t, parse(remedy))
+
+	t.Chdir(parent)
+	require.NoError(t, parse(), "a broker without settings wrote ./data")
+	t.Chdir(dir)
+	require.NoError(t, os.Mkdir(filepath.Join(dir, "tier"), 0o700))
+	require.NoError(t, parse(), "--dev wrote the folder")
+}

@@ -100,7 +100,7 @@ func Parse(s Sources) (config.Broker, []config.Warning, map[string]Property, err
 		return b, warnings, l.set, addSourceToErrors(err, l.set)
 	}
 	if s.Dev != nil {
-		err = s.Dev.checkFolders(b)
+		err = s.Dev.checkFolders(b, l.set)
 	}
 	return b, warnings, l.set, err
 }
