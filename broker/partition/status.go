@@ -7,6 +7,7 @@ import (
 	"strandline/broker/storage/producerstate"
 	"strandline/internal/cluster"
 	"strandline/internal/planted"
+	"strandline/metadata/config"
 )
 
 // Leading returns the current leader epoch and whether this replica is the leader.
@@ -48,8 +49,9 @@ func (p *Partition) Status() Status {
 		s.RemoteBytes = p.cfg.Remote.LiveBytes(p.cfg.TopicPartition)
 	}
 	s.OpenTxns, s.OldestTxn = p.OpenTxns()
+	uploads := s.Tiered && p.settings.Load().Attach == config.NotAttached
 	for _, segment := range s.Segments {
-		if s.Tiered && segment.Sealed && segment.Next > s.RemoteEndOffset {
+		if uploads && segment.Sealed && segment.Next > s.RemoteEndOffset {
 			s.PendingSegments++
 			s.PendingBytes += segment.Bytes
 			if s.OpenTxns > 0 && segment.Next > s.OldestTxn.First {

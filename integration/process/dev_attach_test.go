@@ -146,6 +146,27 @@ func TestDevAttachesBeforeItIsReadyAndShowsTheState(t *testing.T) {
 	require.Contains(t, s.Log(), "attached already, as followed")
 }
 
+func TestDevAttachesABranchAndKeepsItsRecords(t *testing.T) {
+	t.Parallel()
+	source, store := startSource(t)
+	s, _ := newDev(t, "--attach", store, "--writable", "--data-dir", t.TempDir())
+	s.MustStart()
+	branch := shell{s, t}
+	branch.does("own\n", "produce", "orders")
+	want := branch.everything("orders")
+	require.Len(t, want, 13)
+	require.Equal(t, 1.0, s.Metric("strandline_attached_topic_info", `topic="orders"`, `mode="branch"`))
+	require.Contains(t, branch.page("/console/produce?topic=orders"), `name="value"`)
+
+	source.feed("orders", 3, 4, 1)
+	source.does("", "topic", "create", "later")
+	source.flush()
+	s.Restart(true)
+	require.Equal(t, want, branch.everything("orders"))
+	require.NotContains(t, branch.does("", "topic", "list"), "later")
+	require.Contains(t, s.Log(), "a branch is attached once")
+}
+
 func TestDevRefusesABadAttachment(t *testing.T) {
 	t.Parallel()
 	empty := "file://" + t.TempDir()

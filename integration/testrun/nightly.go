@@ -42,6 +42,8 @@ var nightlyTests = table{
 		"TestEveryClientCrosses300Steps",
 		// The same wrapper guards every driver. The gate has both S3 drivers and a directory.
 		"TestAttachingOnlyReadsABucket/(gs|azblob)",
+		// A drain needs a fourth broker. The gate has a branch's failover, and its missing objects on one broker.
+		"TestABranchMovesToANewBrokerAfterItsObjectsAreGone",
 	},
 	// Comparisons with a running Apache Kafka.
 	"integration/compaction": {"TestLeavesWhatApacheKafkaLeaves"},

@@ -49,7 +49,16 @@ func (c *Controller) checkMayAttach(r request.AttachTopics) error {
 			return request.Refuse(request.ErrInvalidRequest, "This cluster has tiered topics of its own, so it cannot attach.")
 		}
 	}
+	// With isBranchUnfinished, this keeps a branch's producer ids above the inherited ones, whatever happened since the plan (A5).
+	if r.Branch && c.img.NextProducerID() > 0 && !c.isBranchUnfinished() {
+		return request.Refuse(request.ErrInvalidRequest, "This cluster has handed out producer ids, so it cannot inherit topics that take writes. Use a new cluster.")
+	}
 	return nil
+}
+
+// isBranchUnfinished reports whether a branch may still inherit records. It hands out no producer id until then.
+func (c *Controller) isBranchUnfinished() bool {
+	return c.img.IsBranch() && len(c.img.TopicsWithHold(cluster.HoldOffline)) > 0
 }
 
 // attachTopic returns the records that create an attached topic offline, or add its missing partitions.

@@ -97,3 +97,27 @@ func TestAFrozenTopicNeverChanges(t *testing.T) {
 	require.ErrorIs(t, f.ask(request.CreateTopics{Topics: []request.NewTopic{{Name: "u", Partitions: 1, Replication: 1, Configs: map[string]string{config.AttachModeKey: "frozen"}}}}),
 		request.ErrInvalidConfig)
 }
+
+func TestABranchHandsOutNoProducerIDBeforeItHasInheritedEverything(t *testing.T) {
+	branch := attachT(config.AttachBranch, 0)
+	branch.Branch = true
+	used := newFleet(t, 1)
+	used.must(request.AllocateProducerIDs{Broker: 1, Epoch: used.epoch(1)})
+	require.ErrorContains(t, used.ask(branch), "has handed out producer ids")
+
+	f := newFleet(t, 1)
+	allocate := request.AllocateProducerIDs{Broker: 1, Epoch: f.epoch(1)}
+	f.must(branch)
+	require.ErrorContains(t, f.ask(allocate), "has finished")
+	f.must(request.RaiseCounters{NextProducerID: 5000, LeaderEpochs: map[cluster.TopicPartition]cluster.LeaderEpoch{f.tp(): 1000}})
+	f.must(branch) // as after an interruption
+	f.must(f.adoption(0, 0, 10))
+	require.ErrorContains(t, f.ask(allocate), "has finished")
+	f.must(request.EaseHolds{Topics: []cluster.TopicID{f.tp().Topic}, To: cluster.NoHold})
+	f.must(allocate)
+	require.Greater(t, f.img.NextProducerID(), cluster.ProducerID(5000))
+
+	require.ErrorContains(t, f.ask(branch), "has handed out producer ids")
+	require.ErrorIs(t, f.ask(f.adoption(1, 10, 20)), request.ErrInvalidRequest)
+	f.must(request.AdvanceLogStart{Partition: f.tp(), LeaderEpoch: f.part().LeaderEpoch, Offset: 5})
+}

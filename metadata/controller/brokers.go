@@ -249,6 +249,9 @@ func (c *Controller) allocateProducerIDs(r request.AllocateProducerIDs) (request
 	if _, err := c.requireBrokerWithEpoch(r.Broker, r.Epoch); err != nil {
 		return nil, err
 	}
+	if c.isBranchUnfinished() {
+		return nil, request.Refuse(request.ErrInvalidRequest, "Producer ids are handed out once `strandline tier attach --writable --execute` has finished.")
+	}
 	first := c.img.NextProducerID()
 	if first > producerIDLimit-producerIDBlockSize {
 		return nil, request.Refuse(request.ErrInvalidRequest, "All producer ids are used up.")

@@ -88,12 +88,12 @@ func (n *Node) awaitLeadership(ctx context.Context) error {
 	return nil
 }
 
-// refreshObjects is called when a reader misses an object. The source of a followed partition may have replaced it.
-func (n *Node) refreshObjects(ctx context.Context, tp cluster.TopicPartition) error {
+// refreshObjects is called when a reader misses an object. An attached partition's source may have replaced or expired it.
+func (n *Node) refreshObjects(ctx context.Context, tp cluster.TopicPartition, missedEnd cluster.Offset) error {
 	if n.follower == nil {
 		return nil
 	}
-	return n.follower.Refresh(ctx, tp)
+	return n.follower.Refresh(ctx, tp, missedEnd)
 }
 
 // flush is `tier flush`, which an attached node refuses.

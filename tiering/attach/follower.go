@@ -62,6 +62,8 @@ type followed struct {
 	state State
 	// refreshed is closed after the step that readers wait for. It is nil once that step has begun.
 	refreshed chan struct{}
+	// missedEnd is the lowest end offset of the objects that those readers have missed.
+	missedEnd cluster.Offset
 }
 
 // State says how far a followed partition is behind its source's store.
@@ -250,12 +252,13 @@ func (f *Follower) record(tp cluster.TopicPartition, p *followed, began time.Tim
 }
 
 // Refresh steps a followed partition in which a reader has missed an object, on any broker. It returns after a step that began
-// after the call, or when ctx ends. The step outlasts ctx, so a later read gains from it. Other partitions are left alone.
-func (f *Follower) Refresh(ctx context.Context, tp cluster.TopicPartition) error {
-	if t, ok := f.cfg.Metadata.Image().TopicByID(tp.Topic); !ok || !isFollowed(t) {
+// after the call, or when ctx ends. The step outlasts ctx, so a later read gains from it. In a branch, the step only
+// skips what the source has expired. Other partitions are left alone. missedEnd is the offset after the object's records.
+func (f *Follower) Refresh(ctx context.Context, tp cluster.TopicPartition, missedEnd cluster.Offset) error {
+	if t, ok := f.cfg.Metadata.Image().TopicByID(tp.Topic); !ok || !isFollowed(t) && t.AttachMode() != config.AttachBranch {
 		return nil
 	}
-	refreshed, err := f.queueRefresh(tp)
+	refreshed, err := f.queueRefresh(tp, missedEnd)
 	if err != nil {
 		return err
 	}
@@ -267,7 +270,7 @@ func (f *Follower) Refresh(ctx context.Context, tp cluster.TopicPartition) error
 	}
 }
 
-func (f *Follower) queueRefresh(tp cluster.TopicPartition) (refreshed <-chan struct{}, _ error) {
+func (f *Follower) queueRefresh(tp cluster.TopicPartition, missedEnd cluster.Offset) (refreshed <-chan struct{}, _ error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if err := f.ctx.Err(); err != nil {
@@ -275,18 +278,25 @@ func (f *Follower) queueRefresh(tp cluster.TopicPartition) (refreshed <-chan str
 	}
 	p := f.partitionLocked(tp)
 	if p.refreshed != nil {
+		p.missedEnd = min(p.missedEnd, missedEnd)
 		return p.refreshed, nil
 	}
 	done := make(chan struct{})
 	p.refreshed = done
+	p.missedEnd = missedEnd
 	f.done.Go(func() {
 		defer close(done)
 		p.stepping.Lock()
 		defer p.stepping.Unlock()
 		f.mu.Lock()
 		p.refreshed = nil
+		lowestEnd := p.missedEnd
 		f.mu.Unlock()
-		f.stepAndRecord(f.ctx, tp, p)
+		if f.cfg.Metadata.Image().IsBranch() {
+			f.skipExpired(f.ctx, tp, lowestEnd)
+		} else {
+			f.stepAndRecord(f.ctx, tp, p)
+		}
 	})
 	return done, nil
 }

@@ -27,7 +27,7 @@ func (k *Writer) Collectors() []prometheus.Collector {
 		}),
 		gauge("strandline_remote_uncovered_topics", "Topics to which remote.copy.max.lag.ms does not apply. It is 0 in a cluster that does not use its store.", func() float64 {
 			img, count := k.cfg.Image(), 0.0
-			if !k.StoreInUse() {
+			if !k.StoreInUse() || k.cfg.Broker.Store.Attached {
 				return 0
 			}
 			for t := range img.Topics() {

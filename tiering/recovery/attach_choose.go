@@ -24,7 +24,10 @@ func (r Request) asOfFor(topic string) int64 {
 }
 
 func (r Request) modeFor(topic string) config.AttachMode {
-	if r.asOfFor(topic) != 0 {
+	switch {
+	case r.Writable:
+		return config.AttachBranch
+	case r.asOfFor(topic) != 0:
 		return config.AttachFrozen
 	}
 	return config.AttachFollowed

@@ -44,6 +44,7 @@ func newAttachPlan(v *sourceScan, r Request, b config.Broker, store objstore.Loc
 	p.planOffsets()
 	p.reportEarliestUsableTime()
 	p.warnOfSource()
+	p.planBranch()
 	if store.IsBucket() && followed > 0 {
 		p.plan.Listing = listingCostOf(followed, b)
 	}
@@ -170,7 +171,7 @@ func (p *attachPlanner) warnOfSource() {
 	if slices.ContainsFunc(p.backups, func(b backup.Backup) bool { return len(b.Damaged) > 0 }) {
 		p.warn(newFinding("earlier-backup-is-used"), "some of the source's snapshots or group offsets cannot be read, so topics or offsets may be missing or older")
 	}
-	if p.AsOfMs != 0 {
+	if p.AsOfMs != 0 && !p.Writable {
 		p.warn(newFinding("view-lasts-for-the-window"), "this view lasts only until its time plus the source's remote.recovery.window.ms, after which the source may delete its objects. "+
 			"To keep it, attach to a copy that `strandline tier move` has made")
 	}

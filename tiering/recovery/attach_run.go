@@ -27,6 +27,10 @@ func (s *Service) runAttach(ctx context.Context, j *job) (*Plan, error) {
 		return nil, err
 	}
 	img := s.cfg.Metadata.Image()
+	if isFinishedBranch(img) || img.IsBranch() && !j.Writable {
+		p := newRepeatedBranchPlan(img, s.cfg.Metadata.Catalog().DeletedTopics(), j.Request, s.cfg.Broker, s.cfg.Store.Location())
+		return &p.plan, p.obstacleError()
+	}
 	owner, err := location.ReadSource(ctx, s.cfg.Store, img.ClusterID(), img.AttachedLocation(), attemptTimeout)
 	if err != nil {
 		return nil, err
@@ -98,9 +102,9 @@ func (v *sourceScan) chooseViews(ctx context.Context, w manifest.Writer, j *job)
 		for _, p := range partitions {
 			reads.Go(func() error {
 				defer j.advance(0, 0)
-				c, err := chooseView(ctx, w, &p.storedPartition, j.asOfFor(name))
+				c, err := j.chooseStart(ctx, w, p, name)
 				if err == nil && c.present != nil && j.asOfFor(c.present.TopicName) != j.asOfFor(name) { // the snapshot lacks the schemas
-					c, err = chooseView(ctx, w, &p.storedPartition, j.asOfFor(c.present.TopicName))
+					c, err = j.chooseStart(ctx, w, p, c.present.TopicName)
 				}
 				if err != nil {
 					return err
@@ -122,6 +126,14 @@ func (v *sourceScan) chooseViews(ctx context.Context, w manifest.Writer, j *job)
 	return reads.Wait()
 }
 
+// chooseStart selects the manifest with which a partition of the named topic begins here.
+func (r Request) chooseStart(ctx context.Context, w manifest.Writer, p *scannedPartition, topic string) (*viewChoice, error) {
+	if r.Writable {
+		return chooseBranchPoint(ctx, w, p, r.asOfFor(topic))
+	}
+	return chooseView(ctx, w, &p.storedPartition, r.asOfFor(topic))
+}
+
 // latestSnapshot returns the snapshot of the store's latest owner that has one, or nil.
 func (v *storeScan) latestSnapshot() *backup.Snapshot {
 	for _, b := range v.backups {
@@ -137,7 +149,7 @@ func (s *Service) applyAttachment(ctx context.Context, j *job, p *attachPlanner)
 	if len(p.topics) == 0 {
 		return nil
 	}
-	create := request.AttachTopics{Location: p.owner.LocationID}
+	create := request.AttachTopics{Location: p.owner.LocationID, Branch: p.Writable}
 	ease := request.EaseHolds{To: cluster.NoHold}
 	var total int64
 	for _, t := range p.topics {

@@ -27,6 +27,8 @@ type Request struct {
 	// Attach serves the topics of another cluster's store without taking it over. AsOfMs, unless 0, freezes them at that time.
 	Attach bool
 	AsOfMs int64
+	// Writable makes the attached cluster a branch, whose topics take writes.
+	Writable bool
 }
 
 // planner turns a storeScan into a Plan and the changes behind it. It does no I/O.

@@ -218,11 +218,14 @@ func (p *scannedPartition) readObjects(ctx context.Context, w manifest.Writer, k
 	return nil
 }
 
+// plausibleProducerIDLimit is above every producer id that a cluster hands out.
+const plausibleProducerIDLimit = counterJumpFactorMax * counterJumpFactorMax * producerIDGap
+
 func highestProducerID(x *segmentobject.Index) (highest cluster.ProducerID) {
 	producers := producerstate.New(producerstate.Config{})
 	_ = producers.Load(x.ProducerSnapshot(), time.Time{}) // if the snapshot is missing, producerIDGap makes up for it
 	for _, e := range producers.Entries() {
-		if e.ProducerID < counterJumpFactorMax*counterJumpFactorMax*producerIDGap {
+		if e.ProducerID < plausibleProducerIDLimit {
 			highest = max(highest, e.ProducerID)
 		}
 	}

@@ -125,6 +125,9 @@ func (r Request) Query(runID string) url.Values {
 	if r.AbandonUnrecovered {
 		q.Set("leave-rest", "true")
 	}
+	if r.Writable {
+		q.Set("writable", "true")
+	}
 	if r.AsOfMs != 0 {
 		q.Set("as-of", "@"+strconv.FormatInt(r.AsOfMs, 10))
 	}
@@ -146,7 +149,7 @@ func (s *Service) Attach(ctx context.Context, q url.Values) (_ any, err error) {
 	if !s.cfg.Broker.Store.Attached {
 		return nil, errNotAttached
 	}
-	r := Request{Attach: true, Names: q["name"], Execute: q.Get("execute") == "true", AcceptLoss: q.Get("accept-loss") == "true"}
+	r := Request{Attach: true, Names: q["name"], Execute: q.Get("execute") == "true", AcceptLoss: q.Get("accept-loss") == "true", Writable: q.Get("writable") == "true"}
 	if q.Has("as-of") {
 		if r.AsOfMs, err = ParseAsOf(q.Get("as-of")); err != nil {
 			return nil, err
@@ -187,7 +190,8 @@ func (s *Service) startOrJoinJob(r Request, id string) (*job, error) {
 	defer s.mu.Unlock()
 	if j := s.jobs[r.Execute]; j != nil {
 		running := j.report().State == Running
-		same := j.AcceptLoss == r.AcceptLoss && j.AbandonUnrecovered == r.AbandonUnrecovered && j.AsOfMs == r.AsOfMs && slices.Equal(j.Names, r.Names)
+		same := j.AcceptLoss == r.AcceptLoss && j.AbandonUnrecovered == r.AbandonUnrecovered && j.AsOfMs == r.AsOfMs && j.Writable == r.Writable &&
+			slices.Equal(j.Names, r.Names)
 		if same && (running || j.id == id) {
 			j.id = id
 			return j, nil

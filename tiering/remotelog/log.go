@@ -48,8 +48,8 @@ type Config struct {
 	// call; nil: the catalog is always up to date.
 	CatchUp func(ctx context.Context) error
 	// Refresh is called before CatchUp when a partition's object is not found, for a catalog that another cluster's store is
-	// ahead of. It may be nil.
-	Refresh func(context.Context, cluster.TopicPartition) error
+	// ahead of. missedEnd is the offset after the object's records. It may be nil.
+	Refresh func(ctx context.Context, tp cluster.TopicPartition, missedEnd cluster.Offset) error
 	// Clustered reports whether other brokers may publish segments. Nil: never.
 	Clustered func() bool
 	// Location returns the store's location id, or false if it has not been read from the store yet. If Location is
@@ -111,7 +111,7 @@ func (c *Config) setDefaults() {
 		c.CatchUp = func(context.Context) error { return nil }
 	}
 	if c.Refresh == nil {
-		c.Refresh = func(context.Context, cluster.TopicPartition) error { return nil }
+		c.Refresh = func(context.Context, cluster.TopicPartition, cluster.Offset) error { return nil }
 	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
@@ -257,7 +257,7 @@ func (l *Log) withSegment(ctx context.Context, tp cluster.TopicPartition, find f
 		case repeated:
 			return true, l.recordReadError(tp, seg, fmt.Errorf("%w: %q", ErrMissingObject, seg.Key))
 		}
-		if err := cmp.Or(l.cfg.Refresh(ctx, tp), l.cfg.CatchUp(ctx)); err != nil {
+		if err := cmp.Or(l.cfg.Refresh(ctx, tp, seg.End), l.cfg.CatchUp(ctx)); err != nil {
 			return true, fmt.Errorf("object %q is not in the store, and the catalog cannot be brought up to date: %w", seg.Key, err)
 		}
 		// Retry even if the catalog returns the same segment. A brief miss in the store then

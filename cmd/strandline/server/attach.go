@@ -21,6 +21,7 @@ func (a *attachFlags) addTo(cmd *cobra.Command) {
 	f.StringVar(&a.url, "attach", "", "with --dev, serve the topics in another cluster's object store at `URL`")
 	f.StringArrayVar(&a.request.Names, "topic", nil, "attach only this `TOPIC`; may be given several times")
 	f.StringVar(&a.asOf, "as-of", "", "freeze the attached topics at this `TIME`: RFC 3339, or @ and milliseconds since 1970")
+	f.BoolVar(&a.request.Writable, "writable", false, "attach as a branch, whose topics take writes that stay on this broker's disk")
 	f.BoolVar(&a.request.AcceptLoss, "accept-loss", false, "leave the attached partitions empty that the store cannot serve")
 }
 
@@ -28,7 +29,7 @@ func (a *attachFlags) addTo(cmd *cobra.Command) {
 func (a *attachFlags) parse(cmd *cobra.Command, dev bool) (_ *recovery.Request, err error) {
 	given := cmd.Flags().Changed
 	if !given("attach") {
-		for _, flag := range []string{"topic", "as-of", "accept-loss"} {
+		for _, flag := range []string{"topic", "as-of", "writable", "accept-loss"} {
 			if given(flag) {
 				return nil, usage.Errorf("--%s goes with --dev --attach URL", flag)
 			}

@@ -45,7 +45,7 @@ func Command(version, commit string, console func() *httpauth.Pages) *cobra.Comm
 			"sets, it listens on all addresses.\n\n" +
 			"--attach sets remote.attach.url in place of that tier, and does what `tier attach --execute` does\n" +
 			"before the broker is ready. It only gets and lists objects. A later start with the same flags and\n" +
-			"--data-dir keeps the topics, and adds those that the source has gained.",
+			"--data-dir keeps the topics. Without --writable, it adds those that the source has gained.",
 		Example: "  strandline server --dev\n" +
 			"  strandline server --dev --attach s3://events/prod --topic orders --as-of 2026-12-30T09:00:00Z\n" +
 			"  strandline server --config server.properties --set log.level=debug",

@@ -31,8 +31,11 @@ func newTierAttach(c *client.Flags) *cobra.Command {
 			"The topics are read-only, and follow the source's uploads, compaction and retention. With --as-of they\n" +
 			"are frozen at what had been uploaded by then, which must lie within the source's remote.recovery.window.ms.\n" +
 			"Group offsets are copied once, and the schemas follow. Users and ACLs are not copied.\n\n" +
+			"With --writable, a new cluster becomes a branch. Its topics and its registry continue the source's and take\n" +
+			"writes, which stay on its disks. A branch follows nothing, and is attached once.\n\n" +
 			"Another run finishes an interrupted one, or adds topics. --timeout bounds a wait without progress.",
-		Example: "  strandline tier attach --execute\n  strandline tier attach --topic orders --as-of 2026-12-30T09:00:00Z --execute",
+		Example: "  strandline tier attach --execute\n  strandline tier attach --topic orders --as-of 2026-12-30T09:00:00Z --execute\n" +
+			"  strandline tier attach --writable --execute",
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if len(args) > 0 {
 				return usage.Errorf("name a topic with a flag, as in `strandline tier attach --topic %s`", output.ShellQuote(args[0]))
@@ -48,6 +51,7 @@ func newTierAttach(c *client.Flags) *cobra.Command {
 	f := cmd.Flags()
 	f.StringArrayVar(&r.Names, "topic", nil, "attach only this `TOPIC`; may be given several times")
 	f.StringVar(&asOf, "as-of", "", "freeze the topics at this `TIME`: RFC 3339, or @ and milliseconds since 1970")
+	f.BoolVar(&r.Writable, "writable", false, "make this cluster a branch, whose topics take writes that stay on its disks")
 	f.BoolVar(&r.Execute, "execute", false, "carry the plan out")
 	f.BoolVar(&r.AcceptLoss, "accept-loss", false, "leave the partitions empty that the plan names as lost")
 	return cmd
@@ -125,11 +129,15 @@ func printAttachedPartitions(w io.Writer, partitions []report.TierPartition) {
 		return
 	}
 	var notes output.Footnotes
+	var ownOffsets int64
 	fmt.Fprintln(w, "topic\tpartition\tmode\tlog start\tremote end\tlog end\tremote size\tremote segments\tnewest record\tlag")
 	for _, p := range partitions {
 		a := p.Attachment
 		if a == nil {
 			continue
+		}
+		if !a.Mode.ReadOnly() {
+			ownOffsets += int64(max(0, p.LogEndOffset-max(p.RemoteEndOffset, p.LogStartOffset)))
 		}
 		lag := "-"
 		if a.LagSeconds != nil {
@@ -144,4 +152,7 @@ func printAttachedPartitions(w io.Writer, partitions []report.TierPartition) {
 		notes.Note(p.Topic, p.Partition, p.LastError)
 	}
 	notes.Print(w)
+	if ownOffsets > 0 {
+		fmt.Fprintf(w, "\nonly on this branch's disks: %s after the remote ends; a branch uploads nothing\n", output.Pluralize(ownOffsets, "offset"))
+	}
 }

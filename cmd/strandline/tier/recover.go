@@ -163,6 +163,9 @@ func recoverCommandLine(c *client.Flags, r recovery.Request) string {
 	if r.AsOfMs != 0 {
 		words = append(words, "--as-of", time.UnixMilli(r.AsOfMs).UTC().Format(time.RFC3339Nano))
 	}
+	if r.Writable {
+		words = append(words, "--writable")
+	}
 	if r.AcceptLoss {
 		words = append(words, "--accept-loss")
 	}
