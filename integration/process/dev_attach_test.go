@@ -158,7 +158,7 @@ func TestDevAttachesABranchAndKeepsItsRecords(t *testing.T) {
 	require.Equal(t, 1.0, s.Metric("strandline_attached_topic_info", `topic="orders"`, `mode="branch"`))
 	require.Contains(t, branch.page("/console/produce?topic=orders"), `name="value"`)
 
-	source.feed("orders", 3, 4, 1)
+	source.feed("orders", 3, 4, 5)
 	source.does("", "topic", "create", "later")
 	source.flush()
 	s.Restart(true)
