@@ -40,7 +40,9 @@ func (r Request) WasAttached(img *image.Image) bool {
 			return false
 		}
 		missing = slices.DeleteFunc(missing, func(name string) bool { return isNamed([]string{name}, t.Name, t.ID) })
-		served++
+		if t.Name != cluster.SchemasTopic { // every attachment has it
+			served++
+		}
 	}
 	return served > 0 && len(missing) == 0
 }
