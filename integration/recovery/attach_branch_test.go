@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -13,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/integration/kit"
 	"strandline/tiering/recovery"
@@ -54,6 +56,31 @@ func (s *site) trim(topic string, offset int64) {
 	require.NoError(s.t, trimmed.Error())
 }
 
+func (s *site) startQueue(group, topic string, offset int64) {
+	reset, client := &kmsg.AlterShareGroupOffsetsRequest{GroupID: group, Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{
+		{Topic: topic, Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{StartOffset: offset}}},
+	}}, s.client()
+	kit.Eventually(s.t, kit.ClusterTimeout, "the queue is stored", func() bool {
+		resp, err := reset.RequestWith(s.t.Context(), client)
+		return err == nil && resp.ErrorCode == 0
+	})
+}
+
+// queueStart returns the start offset of a share group's only queue.
+func (s *site) queueStart(group string) (start int64) {
+	describe, client := &kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: group}}}, s.client()
+	kit.Eventually(s.t, kit.ClusterTimeout, "the queue is described", func() bool {
+		resp, err := describe.RequestWith(s.t.Context(), client)
+		if err != nil || len(resp.Groups[0].Topics) == 0 {
+			return false
+		}
+		queue := resp.Groups[0].Topics[0].Partitions[0]
+		start = queue.StartOffset
+		return queue.ErrorCode == 0
+	})
+	return start
+}
+
 // objectsOf returns the files of a topic's objects, by rising offsets.
 func (s *site) objectsOf(dir, topic string) (files []string) {
 	for lines := json.NewDecoder(strings.NewReader(s.run("tier", "ls", topic, "-o", "json"))); lines.More(); {
@@ -74,6 +101,7 @@ func TestABranchContinuesItsSourceAndWritesNothingBack(t *testing.T) {
 	source.fill("orders", 1, 3, "v")
 	source.fill("keyed", 1, 3, "v")
 	source.commit("app", "orders", 0, 2)
+	source.startQueue("workers", "orders", 1)
 	inheritedSchema := source.register("orders-value")
 	source.flush()
 	inherited := source.Read("orders", 0, 3)
@@ -98,16 +126,17 @@ func TestABranchContinuesItsSourceAndWritesNothingBack(t *testing.T) {
 	}
 	branch.attach("--writable", "--execute")
 
+	require.EqualValues(t, 1, branch.queueStart("workers"))
+
 	// An application resumes at its group's offset, and commits its output and its position in one transaction.
 	app, err := kgo.NewGroupTransactSession(kgo.SeedBrokers(branch.Addrs()...), kgo.ConsumerGroup("app"), kgo.ConsumeTopics("orders"), kgo.TransactionalID("app"),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	require.NoError(t, err)
 	t.Cleanup(app.Close)
-	var resumed []*kgo.Record
-	kit.Eventually(t, kit.ClusterTimeout, "the application gets a record", func() bool {
-		resumed = app.PollRecords(nil, 1).Records() //nolint:staticcheck // a nil context returns at once
-		return len(resumed) > 0
-	})
+	polling, cancel := context.WithTimeout(t.Context(), kit.ClusterTimeout)
+	defer cancel()
+	resumed := app.PollRecords(polling, 1).Records()
+	require.Len(t, resumed, 1)
 	require.EqualValues(t, 2, resumed[0].Offset)
 	require.NoError(t, app.Begin())
 	output := &kgo.Record{Topic: "keyed", Key: []byte("0"), Value: []byte("output")}
@@ -121,7 +150,7 @@ func TestABranchContinuesItsSourceAndWritesNothingBack(t *testing.T) {
 	require.GreaterOrEqual(t, kit.PartitionsOf(branch.Metadata(1), "keyed")[0].LeaderEpoch, int32(1000))
 	kit.Eventually(t, kit.ClusterTimeout, "the position is committed", func() bool { return strings.HasPrefix(branch.offsets("app")["orders-0"], "3 ") })
 
-	// The transactions that were open at the end of the uploads end as they did at the source, whose ids are free here.
+	// The transactions that were open at the end of the uploads end as they did at the source. Their transactional ids are free here.
 	for _, topic := range []string{"aborted", "committed"} {
 		producer := branch.transactor(topic)
 		kit.Transact(t, producer, kgo.TryAbort, "dropped")
