@@ -28,7 +28,8 @@ const (
 // ErrIncomplete is returned if repairing the metadata would lose records and Options.AcceptLoss is not set.
 var ErrIncomplete = errors.New("metadata.log.dir is older than the logs or does not match them, and cannot be repaired")
 
-var errAttachedMetadataIsBehind = fmt.Errorf("%w, because %s is set. Restore a newer metadata.log.dir, or empty all directories and attach again",
+var errAttachedMetadataIsBehind = fmt.Errorf("%w, because %s is set. Restore a newer metadata.log.dir. "+
+	"Otherwise attach again with new directories, and keep the old ones: only they have the records that were written to this node",
 	ErrIncomplete, config.AttachURLKey)
 
 // Config configures a Recovery.
