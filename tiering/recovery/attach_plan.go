@@ -1,7 +1,9 @@
 package recovery
 
 import (
+	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -43,6 +45,8 @@ func newAttachPlan(v *sourceScan, r Request, b config.Broker, store objstore.Loc
 	p.checkReplicaLimits()
 	p.planOffsets()
 	p.reportEarliestUsableTime()
+	p.warnOfEmptyViews()
+	p.warnOfUnlistedObjects()
 	p.warnOfSource()
 	p.planBranch()
 	if store.IsBucket() && followed > 0 {
@@ -70,6 +74,9 @@ func (p *attachPlanner) planAttachedTopic(t *foundTopic) {
 		out.Partitions = append(out.Partitions, p.planAttachedPartition(t, cluster.TopicPartition{Topic: t.ID, Partition: n}))
 	}
 	p.plan.Topics = append(p.plan.Topics, out)
+	if p.deletedAtSource[t.ID] {
+		p.warnOfDeletion(out)
+	}
 	if p.asOfFor(t.Name) != 0 && strings.Contains(t.Configs[policyKey], "compact") {
 		p.warn(newFinding("last-good-values-may-be-missing", t.Name),
 			"%s is compacted: it may lack the last good values of some keys, if those were uploaded together with the bad ones", t.Name)
@@ -110,7 +117,8 @@ func (p *attachPlanner) planAttachedPartition(t *foundTopic, tp cluster.TopicPar
 	p.counters.LeaderEpochs[tp] = epoch + leaderEpochGap // above every served batch (A5)
 	if c.lost != nil {
 		p.reportLostPartition(t, tp.Partition, c)
-	} else if out.End < out.View.SourceStart {
+	}
+	if out.End < out.View.SourceStart && (c.lost == nil || p.asOfFor(t.Name) != 0) {
 		p.reportOffsetsInNeither(t, c, &out)
 	}
 	return out
@@ -120,6 +128,10 @@ func (p *attachPlanner) reportLostPartition(t *foundTopic, partition int32, c *v
 	asOf := p.asOfFor(t.Name)
 	if asOf == 0 {
 		p.addLoss(newFinding("records-are-lost", t.Name), "%s-%d cannot be served: %v", t.Name, partition, c.lost)
+		return
+	}
+	if errors.Is(c.lost, errNeverUploaded) {
+		p.addLoss(newFinding("records-are-lost", t.Name), "%s-%d cannot be served as of %s: %v", t.Name, partition, timeText(asOf), c.lost)
 		return
 	}
 	usable := "no later time can be served either"
@@ -134,13 +146,69 @@ func (p *attachPlanner) reportLostPartition(t *foundTopic, partition int32, c *v
 func (p *attachPlanner) reportOffsetsInNeither(t *foundTopic, c *viewChoice, out *PlanPartition) {
 	missing := &MissingOffsets{From: out.End, To: out.View.SourceStart}
 	remedy := "no manifest has them"
-	if m := c.later; m != nil && m.LogStart < missing.To {
+	if c.lost != nil {
+		remedy = "no later time has them"
+	}
+	if m := c.later; m != nil && m.LogStart < min(missing.To, m.RemoteEnd) {
 		missing.LaterMs = m.CreatedMs
 		remedy = fmt.Sprintf("--as-of %s has offsets %d to %d", timeText(m.CreatedMs), m.LogStart, m.RemoteEnd-1)
 	}
 	out.View.Missing = missing
 	p.warn(newFinding("offsets-are-in-neither", t.Name), "offsets %d to %d of %s-%d are neither in this view nor at the source; %s",
 		missing.From, missing.To-1, t.Name, out.Partition, remedy)
+}
+
+// warnOfDeletion names the offsets from which a deleted topic may have had more records. The store does not know its log ends.
+func (p *attachPlanner) warnOfDeletion(t PlanTopic) {
+	var tails []string
+	for _, part := range t.Partitions {
+		tails = append(tails, fmt.Sprintf("offset %d of %s-%d", max(part.End, part.View.SourceStart), t.Name, part.Partition))
+	}
+	p.warn(newFinding("offsets-are-in-neither", t.Name), "the source has deleted %s with the records that it had not uploaded. Any from these offsets on are neither in this view nor at the source: %s",
+		t.Name, joinTruncated(tails, ", "))
+}
+
+// warnOfEmptyViews names the topics that had no manifest at the attachment's time. Such a topic may have taken over the name of
+// the wanted one, which leaves no trace after the window.
+func (p *attachPlanner) warnOfEmptyViews() {
+	var empty []string
+	for _, t := range p.plan.Topics {
+		hadManifest := slices.ContainsFunc(t.Partitions, func(part PlanPartition) bool { return part.View.Lost || part.View.ManifestMs != 0 })
+		if p.asOfFor(t.Name) != 0 && !hadManifest {
+			empty = append(empty, t.Name)
+		}
+	}
+	if len(empty) > 0 {
+		p.warn(newFinding("nothing-was-uploaded", empty...), "these topics are empty, because they had uploaded nothing by %s: %s. "+
+			"If another topic had such a name then, the source deleted it longer ago than its remote.recovery.window.ms", timeText(p.AsOfMs), joinTruncated(empty, ", "))
+	}
+}
+
+// warnOfUnlistedObjects names the topics with objects after their last manifest. A source that is gone never lists them (A6).
+func (p *attachPlanner) warnOfUnlistedObjects() {
+	var names []string
+	for _, t := range p.topics {
+		if slices.ContainsFunc(slices.Collect(maps.Values(p.storeScan.topics[t.ID])), p.hasUnlistedObjects) {
+			names = append(names, t.Name)
+		}
+	}
+	if len(names) > 0 {
+		p.warn(newFinding("objects-are-in-no-manifest", names...), "the last objects of these topics are in no manifest, and are not served: %s. "+
+			"A running source soon lists them. If it is gone, only `strandline tier recover` reads them", joinTruncated(names, ", "))
+	}
+}
+
+func (p *attachPlanner) hasUnlistedObjects(part *scannedPartition) bool {
+	c := p.choice(part.tp)
+	if c.lost != nil || c.final != nil || c.present != nil && c.present.RemoteEnd > c.end() {
+		return false
+	}
+	for key := range part.sizes {
+		if base, isSegment := manifest.SegmentBase(key); isSegment && base >= c.end() {
+			return true
+		}
+	}
+	return false
 }
 
 // reportEarliestUsableTime names the first time at which every lost partition can be served, if there is one.

@@ -51,14 +51,32 @@ func listingCostOf(partitions int, b config.Broker) *ListingCost {
 // LossRefusal says why an attachment with losses is refused, and names the remedies.
 func (p *Plan) LossRefusal() string {
 	const remedy = "--accept-loss leaves those partitions empty"
-	if p.AsOfMs == 0 {
-		return "the store cannot serve all that the plan names. Put the objects back, or " + remedy
+	const putBack = "the store cannot serve all that the plan names. Put the objects back, or "
+	if p.Mode == config.AttachFollowed {
+		return putBack + "--accept-loss follows those partitions anyway, and their consumers stop at what is missing"
+	} else if p.AsOfMs == 0 {
+		return putBack + remedy
 	}
 	text := "the store cannot serve every partition as of " + timeText(p.AsOfMs) + ", because the source keeps earlier states only for its remote.recovery.window.ms. "
 	if p.EarliestUsableMs != 0 {
 		text += "The earliest usable time is " + timeText(p.EarliestUsableMs) + ", and it keeps moving while the source runs. "
 	}
+	if p.servesRemovedRecords() {
+		text += "A later time may lack the removed records that the other partitions have at this one. "
+	}
 	return text + remedy
+}
+
+// servesRemovedRecords reports whether a view has offsets below its source's log start.
+func (p *Plan) servesRemovedRecords() bool {
+	for _, t := range p.Topics {
+		for _, part := range t.Partitions {
+			if part.View != nil && part.Start < min(part.End, part.View.SourceStart) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // lossError refuses an attachment with losses. It names no topic, so any caller may see it.

@@ -17,6 +17,9 @@ import (
 // listingsMax bounds how often a partition's manifests are listed because a running source has replaced them.
 const listingsMax = 5
 
+// errNeverUploaded is the loss of a partition whose very first manifest has no records left. No window would have kept them.
+var errNeverUploaded = errors.New("its records were deleted before their upload")
+
 // viewChoice is what the source's store has of one partition for an attachment.
 type viewChoice struct {
 	// view is nil if nothing had been uploaded, or if the partition is lost.
@@ -27,6 +30,7 @@ type viewChoice struct {
 	// present is the latest manifest with objects, and final the one that marks the topic's deletion. Either may be nil.
 	present, final *manifest.Manifest
 	// later is a later manifest with offsets that the view lacks, or nil. It reaches furthest without a gap after the view.
+	// For a lost partition it is the manifest of usableMs.
 	later *manifest.Manifest
 }
 
@@ -141,7 +145,9 @@ func (h *history) choose(ctx context.Context, asOfMs int64) *viewChoice {
 		return c
 	}
 	if c.lost != nil {
-		c.usableMs = h.earliestUsableTime(ctx, next, count)
+		if c.later = h.earliestServable(ctx, next, count); c.later != nil {
+			c.usableMs = c.later.CreatedMs
+		}
 		return c
 	}
 	end := c.end()
@@ -207,6 +213,9 @@ func (h *history) checkObjectsExist(ctx context.Context, v *View) error {
 func (h *history) checkNothingWasUploaded(ctx context.Context, asOfMs int64) (lost error) {
 	lost = errors.New("all its manifests are later")
 	m := h.manifest(ctx, 0)
+	if m != nil && m.Version == (manifest.Version{Sequence: 1}) && m.LogStart > 0 && m.LogStart >= m.RemoteEnd {
+		return errNeverUploaded
+	}
 	if m == nil || m.LogStart > 0 || m.Generation > 0 {
 		return lost
 	}
@@ -230,9 +239,9 @@ func (h *history) checkNothingWasUploaded(ctx context.Context, asOfMs int64) (lo
 	return nil
 }
 
-// earliestUsableTime returns when the first servable manifest in [from, to) was created, or 0. The source deletes the oldest
-// objects first, so it bisects.
-func (h *history) earliestUsableTime(ctx context.Context, from, to int) int64 {
+// earliestServable returns the first servable manifest in [from, to), or nil. The source deletes the oldest objects first, so
+// it bisects.
+func (h *history) earliestServable(ctx context.Context, from, to int) *manifest.Manifest {
 	usable := from + sort.Search(to-from, func(i int) bool {
 		v, _ := h.servableView(ctx, from+i)
 		if errors.Is(h.failure, objstore.ErrNotFound) {
@@ -241,7 +250,7 @@ func (h *history) earliestUsableTime(ctx context.Context, from, to int) int64 {
 		return v != nil
 	})
 	if usable == to {
-		return 0
+		return nil
 	}
-	return h.manifest(ctx, usable).CreatedMs
+	return h.manifest(ctx, usable)
 }

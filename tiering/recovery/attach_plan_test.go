@@ -1,0 +1,86 @@
+package recovery
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/internal/cluster"
+	"strandline/tiering/manifest"
+	"strandline/tiering/objstore"
+)
+
+// plan returns the plan of an attachment to the store's topic, and its warnings.
+func (s *sourceStore) plan(t *testing.T, asOfMs int64) (_ *Plan, warnings string) {
+	source, here := newWorld(t, "source", 1, nil), newWorld(t, "here", 1, nil)
+	source.create("t", 1, nil)
+	scan := &sourceScan{storeScan: here.survey(source), choices: map[cluster.TopicPartition]*viewChoice{s.tp: s.choose(asOfMs)}}
+	scan.partition(s.tp).sizes = s.listing().sizes
+	p := newAttachPlan(scan, Request{Attach: true, AsOfMs: asOfMs}, here.broker, objstore.Location{})
+	return &p.plan, strings.Join(p.plan.Warnings, "\n")
+}
+
+func TestThePlanNamesWhatALostPartitionLacks(t *testing.T) {
+	s := newSourceStore(t)
+	s.withRetention()
+	_, warnings := s.plan(t, 99)
+	require.Contains(t, warnings, "offsets 0 to 79 of t-0 are neither in this view nor at the source; --as-of "+timeText(100)+" has offsets 10 to 19")
+}
+
+func TestRecordsThatWereNeverUploadedAreNotBlamedOnTheWindow(t *testing.T) {
+	s := newSourceStore(t)
+	s.write(&manifest.Manifest{
+		TopicName: "t", Partition: s.tp, PartitionCount: 1, Version: manifest.Version{Sequence: 1}, CreatedMs: 200, LogStart: 50, LiveStart: 50, RemoteEnd: 50,
+	})
+	plan, warnings := s.plan(t, 100)
+	require.Len(t, plan.Lost, 1)
+	require.Contains(t, plan.Lost[0].Text, "deleted before their upload")
+	require.Contains(t, warnings, "offsets 0 to 49 of t-0 are neither in this view nor at the source; no later time has them")
+
+	const caution = "A later time may lack"
+	require.NotContains(t, plan.LossRefusal(), caution)
+	plan.Topics[0].Partitions = append(plan.Topics[0].Partitions, PlanPartition{Partition: 1, End: 100, View: &PlanView{SourceStart: 150}})
+	require.Contains(t, plan.LossRefusal(), caution, "the earliest usable time comes after the mistake")
+}
+
+func TestThePlanNamesWhereADeletedTopicsUploadsEnd(t *testing.T) {
+	s := newSourceStore(t)
+	s.withRetention()
+	_, warnings := s.plan(t, 1050)
+	require.NotContains(t, warnings, "has deleted")
+	s.write(&manifest.Manifest{Partition: s.tp, Version: manifest.Version{Sequence: 11}, CreatedMs: 1100, Deleted: true, RemoteEnd: 110})
+	_, warnings = s.plan(t, 1050)
+	require.Contains(t, warnings, "neither in this view nor at the source: offset 110 of t-0")
+}
+
+func TestThePlanSaysThatATopicHadNoUploadsYet(t *testing.T) {
+	const warning = "had uploaded nothing"
+	s := newSourceStore(t)
+	_, warnings := s.plan(t, 100)
+	require.Contains(t, warnings, warning)
+	_, warnings = s.plan(t, 0)
+	require.NotContains(t, warnings, warning, "a followed topic gets its records later")
+	s.withRetention()
+	_, warnings = s.plan(t, 100)
+	require.NotContains(t, warnings, warning)
+}
+
+func TestThePlanNamesObjectsThatNoManifestLists(t *testing.T) {
+	const warning = "are in no manifest"
+	s := newSourceStore(t)
+	first := s.segment(0, 10)
+	_, warnings := s.plan(t, 0)
+	require.Contains(t, warnings, warning)
+
+	s.write(s.manifestOf(1, 100, first))
+	second := s.segment(10, 20)
+	_, warnings = s.plan(t, 0)
+	require.Contains(t, warnings, warning)
+
+	s.write(s.manifestOf(2, 200, first, second))
+	for _, asOfMs := range []int64{0, 100} {
+		_, warnings = s.plan(t, asOfMs)
+		require.NotContains(t, warnings, warning)
+	}
+}
