@@ -18,15 +18,41 @@ func ReadOnly(s Store) Store { return readOnlyStore{s} }
 type readOnlyStore struct{ inner Store }
 
 func (s readOnlyStore) Get(ctx context.Context, key string, off, n int64) (io.ReadCloser, error) {
-	return s.inner.Get(ctx, key, off, n)
+	body, err := s.inner.Get(ctx, key, off, n)
+	return body, withReadersRemedy(err)
 }
 
 func (s readOnlyStore) Head(ctx context.Context, key string) (Info, error) {
-	return s.inner.Head(ctx, key)
+	info, err := s.inner.Head(ctx, key)
+	return info, withReadersRemedy(err)
 }
 
 func (s readOnlyStore) List(ctx context.Context, prefix, after string) iter.Seq2[Info, error] {
-	return s.inner.List(ctx, prefix, after)
+	return func(yield func(Info, error) bool) {
+		for info, err := range s.inner.List(ctx, prefix, after) {
+			if !yield(info, withReadersRemedy(err)) {
+				return
+			}
+		}
+	}
+}
+
+// withReadersRemedy corrects a driver's remedy, which is meant for the store's owner and may ask for the rights to write.
+func withReadersRemedy(err error) error {
+	var failure *Error
+	if !errors.As(err, &failure) {
+		return err
+	}
+	corrected := *failure
+	switch {
+	case errors.Is(failure.Class, ErrNoBucket):
+		corrected.Remedy = "correct remote.attach.url"
+	case errors.Is(failure.Class, ErrAccess) && failure.Remedy != "":
+		corrected.Remedy += "; but a store under remote.attach.url needs only the rights to get and list"
+	default:
+		return err
+	}
+	return &corrected
 }
 
 func (s readOnlyStore) Location() Location { return s.inner.Location() }
