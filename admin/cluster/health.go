@@ -165,6 +165,8 @@ func UrgencyRank(p report.Partition) (rank int) {
 func PartitionState(p report.Partition) string {
 	var states []string
 	switch {
+	case p.Attaching:
+		states = append(states, "offline until the attachment ends")
 	case p.Recovering:
 		states = append(states, "offline until the recovery ends")
 	case p.Offline():

@@ -123,6 +123,8 @@ type Partition struct {
 	RemoteEndOffset cluster.Offset     `json:"remoteEndOffset,omitempty"`
 	// Recovering says that an unfinished `tier recover` keeps the partition offline.
 	Recovering bool `json:"recovering,omitempty"`
+	// Attaching says that it is an unfinished `tier attach` instead. Recovering is then set too.
+	Attaching bool `json:"attaching,omitempty"`
 }
 
 // Offline reports whether the partition has no leader.

@@ -108,6 +108,9 @@ func (b logBounds) newStartOffset(before client.Position) (offset int64, note st
 var errOnlyCompacted = client.KafkaErrorf(kerr.PolicyViolation, "a topic with cleanup.policy=compact cannot be trimmed; "+
 	"delete keys with tombstones, or set cleanup.policy=compact,delete, which also applies retention.ms and retention.bytes")
 
+var errAttachedReadOnly = client.KafkaErrorf(kerr.PolicyViolation, "the topic is attached read-only, and cannot be trimmed; "+
+	"trim it at the source, or run `strandline tier attach --writable` on a new cluster")
+
 // Preview returns what the trim would delete, and changes nothing.
 func (t TrimOptions) Preview(ctx context.Context, c *client.Flags, name string) (plan TrimPlan, err error) {
 	before, err := t.position(c)
@@ -134,9 +137,12 @@ func (t TrimOptions) Preview(ctx context.Context, c *client.Flags, name string) 
 		plan = TrimPlan{Topic: name, TopicID: IDText(detail.ID)}
 		// If the configs cannot be read, for example without DescribeConfigs permission, leave this check to the broker.
 		if settings, err := readSettings(ctx, conn.Admin(), name); err == nil {
-			if policy := config.EffectiveTopic(settings.layers()).CleanupPolicy; !policy.Delete() {
+			switch topic := config.EffectiveTopic(settings.layers()); {
+			case topic.Attach.ReadOnly():
+				return errAttachedReadOnly
+			case !topic.CleanupPolicy.Delete():
 				return errOnlyCompacted
-			} else if policy.Compact() {
+			case topic.CleanupPolicy.Compact():
 				plan.Warnings = []string{"the topic is compacted, so a key with no later record is deleted altogether"}
 			}
 		}

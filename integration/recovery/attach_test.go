@@ -148,6 +148,7 @@ func TestAnAttachedClusterRefusesEveryWrite(t *testing.T) {
 	trimmed, err := view.admin().DeleteRecords(t.Context(), trim)
 	require.NoError(t, err)
 	require.ErrorIs(t, trimmed.Error(), kerr.PolicyViolation)
+	view.refused("--writable", "topic", "trim", "orders", "--before", "end")
 	view.refused("--writable", "topic", "alter", "orders", "--config", "retention.ms=1")
 	for _, args := range [][]string{
 		{"tier", "recover"}, {"tier", "recover", "--execute"}, {"tier", "resume"}, {"tier", "flush"}, {"tier", "verify"},

@@ -23,6 +23,7 @@ func (s *Service) runAttach(ctx context.Context, j *job) (*Plan, error) {
 	if j.AsOfMs > s.cfg.Now().UnixMilli() {
 		return nil, fmt.Errorf("--as-of %s is in the future; leave it out to follow the source", timeText(j.AsOfMs))
 	}
+	j.beginStep("reading the store's owner", 0)
 	if err := s.cfg.CatchUp(ctx); err != nil {
 		return nil, err
 	}

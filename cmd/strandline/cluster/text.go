@@ -48,9 +48,11 @@ func printCluster(c *client.Flags, out io.Writer, s *report.Cluster) error {
 	}
 	printNodes(w, s)
 	var offline, led []report.Partition
-	var recovering int64
+	var recovering, attaching int64
 	for _, p := range s.Partitions {
 		switch {
+		case p.Attaching:
+			attaching++
 		case p.Recovering:
 			recovering++
 		case p.Offline():
@@ -60,6 +62,10 @@ func printCluster(c *client.Flags, out io.Writer, s *report.Cluster) error {
 		}
 	}
 	printDegraded(w, led)
+	if attaching > 0 {
+		fmt.Fprintf(w, "\nAn unfinished attachment keeps %s offline. To follow or continue it, repeat its `strandline tier attach --execute`.\n",
+			output.Pluralize(attaching, "partition"))
+	}
 	if recovering > 0 {
 		fmt.Fprintf(w, "\nAn unfinished recovery keeps %s offline. To follow or continue it, run:\n  %s\n",
 			output.Pluralize(recovering, "partition"), c.Command("tier recover --execute"))

@@ -63,6 +63,14 @@ func TestStatusAdvisesNoElectionDuringARecovery(t *testing.T) {
 	require.NotContains(t, out.String(), "elect")
 }
 
+func TestStatusAdvisesNoRecoveryDuringAnAttachment(t *testing.T) {
+	var out strings.Builder
+	held := report.Partition{Topic: "orders", Leader: -1, Recovering: true, Attaching: true}
+	require.NoError(t, printCluster(&client.Flags{}, &out, &report.Cluster{Quorum: true, Partitions: []report.Partition{held}}))
+	require.Contains(t, out.String(), "tier attach --execute")
+	require.NotContains(t, out.String(), "tier recover")
+}
+
 func TestStatusPrintsEachCauseOnce(t *testing.T) {
 	const recovery = "run `strandline tier recover`; or else"
 	status := report.Cluster{Quorum: true, Nodes: []report.Node{
