@@ -17,7 +17,7 @@ PREFIX ?= /usr/local
 STATIC = CGO_ENABLED=0 GOFLAGS="-gcflags=all=-dwarf=false $$($(GO) env GOFLAGS) -trimpath"
 
 .PHONY: help build build-table test-table test-long-table bench-table install check-release release dependencies image chart push-chart manifests run cluster test test-rest test-all test-deploy test-nightly nightly-tests nightly-seeds nightly-loops nightly-race tools tools-deploy lint deadcode bench bench-tier bench-idle bench-partitions bench-mirror bench-bucket docs clean \
-  test-long test-long-upgrades test-long-cluster test-long-steady test-long-bucket-seeds test-long-queue-seeds test-long-mirror-seeds test-long-migration test-long-transactions test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak test-long-groups test-long-clients test-long-compaction test-long-security test-long-recovery test-long-operating test-long-bucket test-long-seeds test-long-scale test-long-brokers test-long-release test-long-helm test-long-terraform fuzz
+  test-long test-long-upgrades test-long-cluster test-long-steady test-long-bucket-seeds test-long-queue-seeds test-long-mirror-seeds test-long-attach-seeds test-long-migration test-long-transactions test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak test-long-groups test-long-clients test-long-compaction test-long-security test-long-recovery test-long-operating test-long-bucket test-long-seeds test-long-scale test-long-brokers test-long-release test-long-helm test-long-terraform fuzz
 
 help: ## this list
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## /\t/' | expand -t 24
@@ -134,7 +134,7 @@ test-deploy: tools tools-deploy ## the gate's tests of Terraform, the container 
 
 # Each day has 8 seeds of its own. A test with one seed takes the first.
 SEED ?= $(shell date -u +%Y%m%d00)
-SIMULATED = TestSeeds|TestLoneBroker|TestTables|TestBuckets|TestQueues|TestMirrors|TestMoves|TestTotalLoss|TestSeams
+SIMULATED = TestSeeds|TestLoneBroker|TestTables|TestBuckets|TestQueues|TestMirrors|TestAttach|TestMoves|TestTotalLoss|TestSeams
 RANDOMISED = TestKill|TestDiskErrors|TestPowerLoss|TestPowerLossMidway|TestCommitsSurviveKills|TestCommitsSurvivePowerLoss|TestOffsetsAreLinearizable|TestCrowdThroughKillsAndPauses|TestDamagedFilesAreMadeAgain|TestHostileGroupRequests|TestChangesWhileCompacting|TestTierOnEqualsTierOff
 SEEDED = STRANDLINE_SEED=$(SEED)-$$(($(SEED) + 7)) STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) run ./integration/testrun all
 
@@ -166,10 +166,10 @@ LONG = STRANDLINE_LONG=1 $(STATIC) $(GO) test -count=1 -parallel=2 -v
 SOAK := TestFaultyStore|TestReadersWhileRetentionRuns|TestReadersBehindTheSeam
 FUZZTIME ?= 30s
 
-test-long: test-long-brokers test-long-upgrades test-long-table test-long-cluster test-long-steady test-long-bucket-seeds test-long-queue-seeds test-long-mirror-seeds test-long-migration test-long-transactions test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak test-long-groups test-long-clients test-long-compaction test-long-security test-long-recovery test-long-operating test-long-bucket test-long-seeds fuzz ## the full forms of what make test-all runs short; each part is a target
+test-long: test-long-brokers test-long-upgrades test-long-table test-long-cluster test-long-steady test-long-bucket-seeds test-long-queue-seeds test-long-mirror-seeds test-long-attach-seeds test-long-migration test-long-transactions test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak test-long-groups test-long-clients test-long-compaction test-long-security test-long-recovery test-long-operating test-long-bucket test-long-seeds fuzz ## the full forms of what make test-all runs short; each part is a target
 
 test-long-cluster: tools ## 500 simulated clusters, the planted bugs, 50 clusters of processes (ten need root), every client through kills
-	$(LONG) -timeout 60m -tags planted -skip 'TestBuckets|TestQueues|TestMirrors|TestManyBrokers' ./integration/simulation
+	$(LONG) -timeout 60m -tags planted -skip 'TestBuckets|TestQueues|TestMirrors|TestAttach|TestManyBrokers' ./integration/simulation
 	$(LONG) -tags planted ./tiering/compaction -seeds 300
 	$(LONG) -timeout 60m -parallel=4 -skip 'TestChaosWhileResizing|TestSteady|Upgrade|TestManyBrokers' ./integration/cluster
 	$(LONG) -timeout 30m -run 'EachBrokerIsKilled|NoCommitted' ./integration/clients ./metadata/controller
@@ -198,6 +198,9 @@ test-long-queue-seeds: ## 200 simulated clusters with share groups
 
 test-long-mirror-seeds: ## 200 simulated pairs of clusters with a mirror
 	$(LONG) -timeout 60m -run TestMirrors ./integration/simulation
+
+test-long-attach-seeds: ## 200 simulated clusters that follow another's store through its recovery
+	$(LONG) -timeout 60m -run TestAttach ./integration/simulation
 
 test-long-migration: tools ## moving in from Kafka 4.4 and 2.8, with MirrorMaker 2, and with a Streams application's state
 	$(LONG) -timeout 30m -skip BucketTopic ./integration/migration

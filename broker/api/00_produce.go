@@ -15,6 +15,7 @@ import (
 	"strandline/broker/storage/recordbatch"
 	"strandline/broker/wire"
 	"strandline/internal/cluster"
+	"strandline/internal/planted"
 	"strandline/metadata/access"
 	"strandline/metadata/image"
 )
@@ -215,7 +216,7 @@ func (h *Handler) appendToPartition(p *produceState, topic *image.Topic, records
 		result.ErrorCode, result.ErrorMessage = out.code, out.text
 		return nil, nil
 	}
-	if out := outcomeOf(topic.CheckWritable()); out.code != codeNone {
+	if out := outcomeOf(topic.CheckWritable()); out.code != codeNone && !planted.On(planted.AttachTakesRecords) {
 		result.ErrorCode, result.ErrorMessage = out.code, out.text
 		return nil, nil
 	}

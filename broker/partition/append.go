@@ -7,6 +7,7 @@ import (
 	"strandline/broker/storage/producerstate"
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
+	"strandline/internal/planted"
 	"strandline/metadata/config"
 )
 
@@ -123,7 +124,7 @@ func (p *Partition) checkNotReadOnly(r *role) error {
 	switch {
 	case r.Mirror:
 		return p.wrap(ErrMirrorTopic, nil)
-	case p.attached():
+	case p.attached() && !planted.On(planted.AttachTakesRecords):
 		return p.wrap(ErrAttachedTopic, nil)
 	}
 	return nil

@@ -94,7 +94,9 @@ func runChild(t *testing.T, input string) {
 	synctest.Test(t, func(t *testing.T) {
 		go dog.feed(t.Context())
 		cluster := sim.New(j.Plan, &recorder, log)
-		if j.Plan.Lost {
+		if j.Plan.Attached {
+			chaos.RunAttach(j.Plan, cluster, &recorder)
+		} else if j.Plan.Lost {
 			chaos.RunLoss(j.Plan, cluster, &recorder)
 		} else if j.Plan.Mirrored {
 			chaos.RunMirror(j.Plan, cluster, &recorder)

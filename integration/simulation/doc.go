@@ -122,6 +122,21 @@
 //     source, and stops only with cause.
 //   - No aborted record shows as committed, and a group that has moved keeps its commit.
 //
+// # Attach
+//
+// TestAttach attaches a cluster to the store of a source that has transactions, compacts,
+// trims and expires. Nodes are killed during the attachment, and faults strike both
+// clusters. The source then loses all machines, is recovered, and goes on. Every fourth seed
+// attaches one topic as of a time. The rules compare with what the store's manifests listed.
+//
+//   - The attached cluster sends no write and no deletion to the store (A1).
+//   - Each of its lists of objects is one manifest's, and its offsets never fall (A3).
+//   - No client writes or deletes a record, and the replicas' files stay empty (A4).
+//   - A fetch lacks a record only if a rewrite has removed it, and shows no aborted record as
+//     committed. Only the source's log start resets a consumer (A6).
+//   - A frozen topic has what was uploaded by its time, and never changes (A6).
+//   - After healing, each replica of a followed topic serves the newest manifest.
+//
 // # Rebalances and drains
 //
 // TestMoves grows three nodes to five under load. It rebalances, drains and cancels while

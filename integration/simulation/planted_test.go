@@ -19,8 +19,8 @@ var exposedBy = map[planted.Bug]string{
 	planted.PublishUnderOldEpoch: chaos.LateUpload,
 }
 
-// TestPlantedBugsAreCaught shows that the plans of TestSeeds, TestTables, TestBuckets, TestQueues and TestMirrors
-// can fail. Each bug must break the safety rule that guards against it. A crash or a timeout does
+// TestPlantedBugsAreCaught shows that the plans of TestSeeds, TestTables, TestBuckets, TestQueues, TestMirrors
+// and TestAttach can fail. Each bug must break the safety rule that guards against it. A crash or a timeout does
 // not count.
 func TestPlantedBugsAreCaught(t *testing.T) {
 	if !planted.Built {
@@ -43,6 +43,10 @@ func TestPlantedBugsAreCaught(t *testing.T) {
 		planted.MirrorKeepsProducerID:     history.MirrorExact,
 		planted.MirrorSkipsComparison:     history.MirrorExact,
 		planted.MirrorReplacesLocalCommit: history.MirrorExact,
+
+		planted.AttachWritesProofs:        history.SourceUntouched,
+		planted.AttachKeepsReplacedObject: history.ListsOneManifest,
+		planted.AttachTakesRecords:        history.StaysReadOnly,
 	} {
 		t.Run(string(bug), func(t *testing.T) {
 			t.Parallel()
@@ -59,6 +63,9 @@ func TestPlantedBugsAreCaught(t *testing.T) {
 			if rule == history.MirrorExact {
 				kit.OnlyLong(t, "test-long-cluster")
 				planOf = chaos.NewMirrorPlan
+			}
+			if rule == history.SourceUntouched || rule == history.ListsOneManifest || rule == history.StaysReadOnly {
+				planOf = chaos.NewAttachPlan
 			}
 			for _, seed := range chaos.Seeds(t, 50) {
 				plan := planOf(seed)

@@ -104,6 +104,23 @@ func TestMirrors(t *testing.T) {
 	})
 }
 
+// TestAttach follows a source that compacts, expires and is recovered, with faults on both sides.
+func TestAttach(t *testing.T) {
+	results := runSeeds(t, 2, 200, chaos.NewAttachPlan)
+	t.Cleanup(func() {
+		var sum history.AttachWork
+		seeds := len(results)
+		for range seeds {
+			sum.Add((<-results).Work.Attach)
+		}
+		t.Logf("the followed partitions of %d seeds took %+v", seeds, sum)
+		// A seed that freezes its compacted topic swaps nothing, and faults may leave another with few rewrites.
+		if seeds > 1 && (sum.Steps < 4*seeds || sum.Expiries < seeds || sum.Swaps < seeds/4) {
+			t.Error("that is too little to prove anything")
+		}
+	})
+}
+
 // TestMoves adds nodes, and interrupts rebalances and drains with faults and cancels.
 func TestMoves(t *testing.T) { runSeeds(t, 2, 100, chaos.NewMovePlan) }
 

@@ -24,4 +24,8 @@ const (
 	MirrorKeepsProducerID     Bug = "mirror-keeps-producer-id"
 	MirrorSkipsComparison     Bug = "mirror-skips-comparison"
 	MirrorReplacesLocalCommit Bug = "mirror-replaces-local-commit"
+
+	AttachWritesProofs        Bug = "attach-writes-proofs"
+	AttachKeepsReplacedObject Bug = "attach-keeps-replaced-object"
+	AttachTakesRecords        Bug = "attach-takes-records"
 )

@@ -7,6 +7,7 @@ import (
 
 	"strandline/internal/cluster"
 	"strandline/internal/peer"
+	"strandline/internal/planted"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
 	"strandline/metadata/watch"
@@ -52,8 +53,9 @@ type Gate struct {
 func New(cfg Config) *Gate {
 	g := &Gate{cfg: cfg, unsubscribe: func() {}}
 	g.Checker = NewChecker(CheckerConfig{
-		Mesh: cfg.Mesh, Store: cfg.Store, Private: cfg.Private, Attached: cfg.Broker.Store.Attached, Others: g.otherBrokers, InUse: g.InUse, Logger: cfg.Logger,
-		Forming: func() bool { return len(cfg.Metadata().Image().Nodes()) < cfg.Broker.ConfiguredVoters() },
+		Mesh: cfg.Mesh, Store: cfg.Store, Private: cfg.Private, Others: g.otherBrokers, InUse: g.InUse, Logger: cfg.Logger,
+		Attached: cfg.Broker.Store.Attached && !planted.On(planted.AttachWritesProofs),
+		Forming:  func() bool { return len(cfg.Metadata().Image().Nodes()) < cfg.Broker.ConfiguredVoters() },
 	})
 	return g
 }

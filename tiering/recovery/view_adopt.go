@@ -9,6 +9,7 @@ import (
 
 	"strandline/broker/storage/leaderepoch"
 	"strandline/internal/cluster"
+	"strandline/internal/planted"
 	"strandline/metadata/catalog"
 	"strandline/metadata/command"
 	"strandline/metadata/request"
@@ -106,6 +107,9 @@ func adoptionRequests(sum catalog.Summary, ours []catalog.Segment, v *View) ([]r
 		byEnd[s.End] = s
 	}
 	added := slices.DeleteFunc(slices.Clone(v.Segments), func(s request.RestoredSegment) bool {
+		if planted.On(planted.AttachKeepsReplacedObject) && s.End <= sum.RemoteEnd {
+			return true
+		}
 		have := byEnd[s.End]
 		return s.End <= start || have.ID == s.ID && have.Base == s.Base
 	})

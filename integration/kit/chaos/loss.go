@@ -1,7 +1,6 @@
 package chaos
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -91,12 +90,8 @@ func RunLoss(plan Plan, cluster Losable, recorder *history.Recorder) {
 
 // loseAll returns what the store had when all machines fell silent.
 func (r *run) loseAll(cluster Losable) (stored []history.Event) {
-	ctx, cancel := context.WithCancel(context.Background())
-	defer r.workers.Wait()
-	defer cancel()
-	for id := range r.plan.Nodes {
-		r.workers.Go(func() { r.watch(ctx, id+1) })
-	}
+	ctx, stop := r.watchAll()
+	defer stop()
 	r.startWorkload(ctx)
 	e := episode{r, r.plan.rand(12), r.partitions[1]}
 	for i := 0; i < r.plan.Episodes && r.awaitWrites(); i++ {
@@ -124,34 +119,38 @@ func (r *run) loseAll(cluster Losable) (stored []history.Event) {
 	return stored
 }
 
-// recoverWithKills repeats the command as an operator does, each time on any node.
 func (r *run) recoverWithKills(rng *rand.Rand) bool {
-	attempts := 0
+	// A deletion or an unfinished upload may leave a gap. The history's check finds other losses.
+	return r.executeWithKills(rng, recovery.RecoverPath, recovery.Request{Execute: true, AcceptLoss: true}, recoverySteps)
+}
+
+// executeWithKills kills nodes at two steps of a recovery or an attachment. It repeats the command as an operator does, each
+// time on any node.
+func (r *run) executeWithKills(rng *rand.Rand, path string, req recovery.Request, holdable []string) bool {
 	follow := func(node int32) (p recovery.Progress, err error) {
-		// A deletion or an unfinished upload may leave a gap. The history's check finds other losses.
-		query := recovery.Request{Execute: true, AcceptLoss: true}.Query(fmt.Sprint(attempts))
-		if err = r.admin.act(node, recovery.RecoverPath+"?"+query.Encode(), &p); err == nil && p.State == recovery.Failed {
-			attempts++
-			r.history.Addf(history.Note, "operator: the recovery failed: %s", p.Error)
+		query := req.Query(fmt.Sprint(r.attempts))
+		if err = r.admin.act(node, path+"?"+query.Encode(), &p); err == nil && p.State == recovery.Failed {
+			r.attempts++
+			r.history.Addf(history.Note, "operator: %s failed: %s", path, p.Error)
 			err = errors.New(p.Error)
 		}
 		return p, err
 	}
-	steps := rng.Perm(len(recoverySteps))[:2]
+	steps := rng.Perm(len(holdable))[:2]
 	slices.Sort(steps)
 	for _, step := range steps {
 		node := pick(rng, r.nodes...)
-		r.inject(Fault{Kind: Hold, Node: node, Step: recoverySteps[step]})
-		r.await("beginning the recovery", func() error { _, err := follow(node); return err })
+		r.inject(Fault{Kind: Hold, Node: node, Step: holdable[step]})
+		r.await("beginning "+path, func() error { _, err := follow(node); return err })
 		time.Sleep(pick(rng, claimsOver, claimsOver, upTo(rng, claimsOver)))
 		for _, victim := range pick(rng, []int32{node}, []int32{node}, r.nodes, []int32{pick(rng, r.nodes...)}) {
 			r.inject(Fault{Kind: Kill, Node: victim, Abrupt: true})
 		}
 		r.heal(rng) // if the node has survived, its run goes on beside the next
-		attempts++
+		r.attempts++
 	}
 	node := pick(rng, r.nodes...)
-	return r.await("recovering", func() error {
+	return r.await("finishing "+path, func() error {
 		p, err := follow(node)
 		if err == nil && p.State != recovery.Done {
 			err = fmt.Errorf("it is still %s", p.Step)

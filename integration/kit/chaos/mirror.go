@@ -158,12 +158,7 @@ func (m *mirrorRun) create() bool {
 	r := m.target
 	r.addNodes(r.plan.Nodes)
 	r.heal(m.rng)
-	r.await("creating "+offsetsTopic, func() error {
-		if allUp, err := r.checkISRs(); !allUp {
-			return err
-		}
-		return r.admin.findCoordinator(1, groupCoordinator)
-	})
+	r.createOffsetsTopic()
 	change := mirror.Change{Source: []string{m.link.Address(1), m.link.Address(2)}, Properties: map[string]string{}}
 	r.await("creating the mirror", func() error { return m.operator.actWith(1, report.CreateMirrorPath+mirrorQuery, change, new(struct{})) })
 	for _, p := range m.topics() {

@@ -41,6 +41,8 @@ type Plan struct {
 	Queues bool
 	// Lost replaces the topics with tiered ones, for RunLoss.
 	Lost bool
+	// Attached adds a topic with retention to those of Lost, for RunAttach.
+	Attached bool
 	// Mirrored replaces the topics with those of RunMirror.
 	Mirrored bool
 	// Moves starts only the voters. Its episodes add the others, rebalance and drain.
@@ -78,7 +80,7 @@ func (p Plan) Settings() map[string]string {
 	if p.Tables {
 		cleanerBackoff = "500"
 	}
-	return map[string]string{
+	settings := map[string]string{
 		"broker.session.timeout.ms":                     strconv.Itoa(int(sessionTimeout.Milliseconds())),
 		"broker.heartbeat.interval.ms":                  "400",
 		"disk.hang.timeout.ms":                          "2200",
@@ -107,6 +109,10 @@ func (p Plan) Settings() map[string]string {
 		"transaction.remove.expired.transaction.cleanup.interval.ms":  "2000",
 		"transactional.id.expiration.ms":                              "10000",
 	}
+	if p.freezes() {
+		settings["remote.recovery.window.ms"] = "3600000"
+	}
+	return settings
 }
 
 // rand returns one of the seed's independent streams.
@@ -123,6 +129,8 @@ type topic struct {
 	name string
 	// trimmed topics get DeleteRecords. The others keep all evidence for the audit.
 	tiered, compacted, flushed, trimmed, unclean bool
+	// expires gives the topic a retention.ms that a long fault outlasts.
+	expires bool
 	// A table starts as tiered and compacted say, and then makes the switches. It has
 	// max.compaction.lag.ms if it erases.
 	table, erases bool
@@ -146,6 +154,9 @@ func (p Plan) topics() []topic {
 	}
 	if p.Mirrored {
 		return p.mirroredTopics()
+	}
+	if p.Attached {
+		return append(p.lostTopics(), topic{name: "expiring", tiered: true, expires: true})
 	}
 	if p.Lost {
 		return p.lostTopics()
@@ -175,8 +186,8 @@ func (p Plan) internalTopics() []topic {
 
 func (t topic) internal() bool { return t.name == offsetsTopic || t.name == transactionsTopic }
 
-// mayLose reports whether the faults go beyond what a topic's settings cover.
-func (p Plan) mayLose(t topic) bool { return t.unclean || p.Blackouts && !t.flushed }
+// mayLose reports whether a topic's records expire, or the faults go beyond what its settings cover.
+func (p Plan) mayLose(t topic) bool { return t.unclean || t.expires || p.Blackouts && !t.flushed }
 
 func (p Plan) configOf(t topic) map[string]string {
 	c := map[string]string{"min.insync.replicas": "2", "internal.segment.bytes": "8192", "index.interval.bytes": "512"}
@@ -192,6 +203,9 @@ func (p Plan) configOf(t topic) map[string]string {
 	}
 	if p.Mirrored && !p.dropsTombstonesEarly() {
 		delete(c, "delete.retention.ms")
+	}
+	if t.expires {
+		c["retention.ms"] = "8000"
 	}
 	if t.flushed || p.Flushed {
 		c["flush.messages"] = "1"

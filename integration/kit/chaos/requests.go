@@ -16,6 +16,9 @@ const (
 
 const group = "chaos"
 
+// consumerID is the replica id in a consumer's requests.
+const consumerID = -1
+
 // isolation is a consumer's isolation level.
 type isolation int8
 
@@ -101,7 +104,11 @@ func (c *client) listOffsetAs(level isolation, at placement, topic string, times
 
 // epochEnd asks as a replica, which gets the exact end in a bucket topic too.
 func (c *client) epochEnd(at placement, topic string, epoch int32) (int64, error) {
-	req := &kmsg.OffsetForLeaderEpochRequest{Version: 4, ReplicaID: at.Leader, Topics: []kmsg.OffsetForLeaderEpochRequestTopic{
+	return c.epochEndAs(at.Leader, at, topic, epoch)
+}
+
+func (c *client) epochEndAs(replica int32, at placement, topic string, epoch int32) (int64, error) {
+	req := &kmsg.OffsetForLeaderEpochRequest{Version: 4, ReplicaID: replica, Topics: []kmsg.OffsetForLeaderEpochRequestTopic{
 		{Topic: topic, Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{{CurrentLeaderEpoch: at.LeaderEpoch, LeaderEpoch: epoch}}},
 	}}
 	resp, err := ask(c, at.Leader, req, func(r *kmsg.OffsetForLeaderEpochResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode })

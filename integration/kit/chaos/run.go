@@ -37,6 +37,7 @@ type run struct {
 	// The rest belongs to the goroutine of Run.
 	admin       *client
 	workerCount int
+	attempts    int     // of `tier recover` and `tier attach`; each has its own id
 	nodes       []int32 // the members so far
 	state       map[int32]*nodeState
 	// mayBeOffline is set while a partition may have lost its last leader's disk.
@@ -87,14 +88,18 @@ func (r *run) prepare() bool {
 	r.await("creating the topics", func() error { return r.createTopics(1) })
 	r.heal(plan.rand(2))
 	if plan.Transactions {
-		r.await("creating "+transactionsTopic, func() error { return r.admin.findCoordinator(1, transactionCoordinator) })
-		r.await("setting transaction.version", func() error { return r.admin.setTransactionVersion(1, 2) })
-		r.secondProtocol.Store(true)
+		r.prepareTransactions()
 	}
 	if plan.Queues {
 		r.configureGroups()
 	}
 	return !r.stuck && r.settle()
+}
+
+func (r *run) prepareTransactions() {
+	r.await("creating "+transactionsTopic, func() error { return r.admin.findCoordinator(1, transactionCoordinator) })
+	r.await("setting transaction.version", func() error { return r.admin.setTransactionVersion(1, 2) })
+	r.secondProtocol.Store(true)
 }
 
 func (r *run) addNodes(upTo int32) {
@@ -118,13 +123,31 @@ func (r *run) createTopics(partitions int32) error {
 	return r.admin.findCoordinator(1, groupCoordinator)
 }
 
-func (r *run) underLoad() {
+// createOffsetsTopic waits for all nodes first, so that the topic gets its full replicas.
+func (r *run) createOffsetsTopic() {
+	r.await("creating "+offsetsTopic, func() error {
+		if allUp, err := r.checkISRs(); !allUp {
+			return err
+		}
+		return r.admin.findCoordinator(1, groupCoordinator)
+	})
+}
+
+// watchAll follows the metadata of every node. stop ends the context, and waits for all workers.
+func (r *run) watchAll() (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
-	defer r.workers.Wait()
-	defer cancel()
 	for id := range r.plan.Nodes {
 		r.workers.Go(func() { r.watch(ctx, id+1) })
 	}
+	return ctx, func() {
+		cancel()
+		r.workers.Wait()
+	}
+}
+
+func (r *run) underLoad() {
+	ctx, stop := r.watchAll()
+	defer stop()
 	r.startWorkload(ctx)
 	r.startQueues(ctx)
 	if r.awaitWrites() && r.plan.Grows {

@@ -42,6 +42,11 @@ const (
 	AttemptsCount        Rule = "a release uses up an attempt, and attempts are limited"
 	DeadLettersHaveCause Rule = "a dead letter copies a rejected or exhausted record"
 	MirrorExact          Rule = "a mirror is exact, or stops"
+	SourceUntouched      Rule = "an attached cluster only reads the store"
+	ListsOneManifest     Rule = "an attached partition lists one manifest's objects"
+	StaysReadOnly        Rule = "nothing changes a read-only topic"
+	StaysFrozen          Rule = "a frozen topic stays as of its time"
+	NoReset              Rule = "only the source's log start resets a consumer"
 	NothingHangs         Rule = "every transaction ends"
 	RidesOut             Rule = "the cluster rides out a partial failure"
 	MovesDoNoHarm        Rule = "a rebalance or drain does no harm"
@@ -122,6 +127,10 @@ func (c *checker) allowLosses() {
 }
 
 func (c *checker) check() {
+	if c.isAttached() {
+		c.checkAttached()
+		return
+	}
 	c.buildLog()
 	c.checkProducers()
 	c.checkPipelines()
@@ -156,6 +165,9 @@ func (c *checker) check() {
 	}
 	for _, e := range c.of(Miscopied) {
 		c.fail(MirrorExact, "%s", e.Text)
+	}
+	for _, e := range c.of(StoreTouched) {
+		c.fail(SourceUntouched, "it sent %s", e.Text)
 	}
 	for _, e := range c.of(Stuck) {
 		c.fail(Liveness, "%s", e.Text)

@@ -118,6 +118,24 @@ const (
 	Drained Kind = "drained"
 )
 
+// Events of an attached cluster, and of its source's store.
+const (
+	// Uploaded: a manifest is the first to list an object, which has Records for [Offset, End).
+	Uploaded Kind = "uploaded"
+	// Listed: the source stored a manifest with Objects for [Offset, End), which it had created at Asked.
+	Listed Kind = "listed"
+	// Frozen: the partition is about to be attached as of Asked.
+	Frozen Kind = "frozen"
+	// Adopted: the attached cluster serves [Offset, End) from Objects.
+	Adopted Kind = "adopted"
+	// Restarted: a consumer begins at Offset, which Node gave as the log start.
+	Restarted Kind = "restarted"
+	// Truncated: Node told a consumer at Offset that the epoch of its last record ends before that, at End.
+	Truncated Kind = "truncated"
+	// StoreTouched: the attached cluster tried to change the store. Text says how.
+	StoreTouched Kind = "store-touched"
+)
+
 // DeadLetterTopic takes the dead letters of all share groups.
 const DeadLetterTopic = "dlq.letters"
 
@@ -206,6 +224,7 @@ type Event struct {
 	Zone string `json:"zone,omitempty"`
 	// Batches has the checksums of a Replica's whole batches, by base offset.
 	Batches map[int64]uint32 `json:"batches,omitempty"`
+	Objects []Object         `json:"objects,omitempty"`
 
 	Verdict    Verdict `json:"verdict,omitempty"`
 	Deliveries int16   `json:"deliveries,omitempty"`

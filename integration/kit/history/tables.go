@@ -182,11 +182,16 @@ type Work struct {
 	// Forwarded counts writes that a follower acknowledged, and Overtaken those events.
 	Forwarded, Overtaken int
 	Queues               QueueWork
+	Attach               AttachWork
 }
 
 // WorkIn returns the work that a history shows.
 func WorkIn(events []Event) (w Work) {
 	for _, c := range checkers(events) {
+		if c.isAttached() {
+			w.Attach.Add(c.attachWork())
+			continue
+		}
 		w.Rewrites += len(c.of(Swapped))
 		w.Imports += min(1, len(c.of(Imported)))
 		w.Forwarded, w.Overtaken = w.Forwarded+c.forwarded(), w.Overtaken+len(c.of(Overtaken))

@@ -11,6 +11,7 @@ import (
 	"strandline/integration/kit/history"
 	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
+	"strandline/metadata/request"
 	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
 )
@@ -20,11 +21,15 @@ import (
 
 // recordsOf returns the records in a segment's object.
 func (c *Cluster) recordsOf(s catalog.Segment) ([]history.Record, error) {
-	object, err := objstore.ReadAll(context.Background(), c.store, s.Key, s.Object.ObjectBytes)
+	return c.recordsIn(s.Key, s.Base, s.Object)
+}
+
+func (c *Cluster) recordsIn(key string, base cluster.Offset, o request.ObjectSummary) ([]history.Record, error) {
+	object, err := objstore.ReadAll(context.Background(), c.store, key, o.ObjectBytes)
 	if err != nil {
 		return nil, err
 	}
-	return chaos.Decode(object[:s.Object.SegmentBytes], int64(s.Base))
+	return chaos.Decode(object[:o.SegmentBytes], int64(base))
 }
 
 func (c *Cluster) manifestsAt(location string) manifest.Writer {

@@ -28,6 +28,7 @@ import (
 	"strandline/integration/kit/chaos"
 	"strandline/integration/kit/history"
 	"strandline/integration/kit/memnet"
+	"strandline/internal/cluster"
 	"strandline/internal/disk"
 	"strandline/internal/disk/disktest"
 	"strandline/metadata/quorum"
@@ -58,6 +59,8 @@ type Cluster struct {
 	hostPrefix string
 	// successor is set once the cluster is lost or mirrored.
 	successor *Cluster
+	// attached is set once a cluster reads this one's store.
+	attached *Cluster
 	// configure has the last word on a node's settings. It may be nil.
 	configure func(host string, settings map[string]string)
 	// storeOf is Plain.StoreOf. It may be nil.
@@ -74,7 +77,11 @@ var _ chaos.Cluster = (*Cluster)(nil)
 
 // New returns a cluster whose machines are off. All nodes log to log, concurrently.
 func New(plan chaos.Plan, recorder *history.Recorder, log io.Writer) *Cluster {
-	return newCluster(plan, recorder, log, mem.New())
+	c := newCluster(plan, recorder, log, mem.New())
+	if plan.Attached {
+		c.store = &witness{Store: c.store, cluster: c, seen: map[cluster.SegmentID]bool{}}
+	}
+	return c
 }
 
 func newCluster(plan chaos.Plan, recorder *history.Recorder, log io.Writer, store objstore.Store) *Cluster {
@@ -90,7 +97,11 @@ func newCluster(plan chaos.Plan, recorder *history.Recorder, log io.Writer, stor
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	c.stopObserver = cancel
-	c.goroutines.Go(func() { c.observe(ctx) })
+	observe := c.observe
+	if plan.Attached {
+		observe = c.observeLists
+	}
+	c.goroutines.Go(func() { observe(ctx) })
 	return c
 }
 
@@ -98,6 +109,9 @@ func newCluster(plan chaos.Plan, recorder *history.Recorder, log io.Writer, stor
 func (c *Cluster) Close() {
 	if c.successor != nil {
 		c.successor.Close()
+	}
+	if c.attached != nil {
+		c.attached.Close()
 	}
 	c.stopObserver()
 	for _, m := range c.machines {
