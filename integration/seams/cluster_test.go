@@ -197,12 +197,17 @@ func (c *cluster) flush() {
 }
 
 // recover is `tier recover --execute`, of the given topics or of everything.
-func (c *cluster) recover(topics ...string) (plan *recovery.Plan) {
+func (c *cluster) recover(topics ...string) *recovery.Plan {
+	return c.execute(recovery.RecoverPath, recovery.Request{Execute: true, Names: topics})
+}
+
+// execute waits for the end of a recovery or an attachment.
+func (c *cluster) execute(path string, req recovery.Request) (plan *recovery.Plan) {
 	c.runs++
-	query := recovery.Request{Execute: true, Names: topics}.Query(fmt.Sprint(c.runs))
-	c.await(fmt.Sprint("recovering ", topics), func() error {
+	query := req.Query(fmt.Sprint(c.runs))
+	c.await(fmt.Sprint(path, " of ", req.Names), func() error {
 		var p recovery.Progress
-		switch c.act(recovery.RecoverPath+"?"+query.Encode(), &p); p.State {
+		switch c.act(path+"?"+query.Encode(), &p); p.State {
 		case recovery.Running:
 			return fmt.Errorf("%w: %s", errNotYet, p.Step)
 		case recovery.Failed:

@@ -16,6 +16,9 @@
 //   - Each schema id must keep its schema.
 //   - Some seeds mirror a third cluster into tiered, compacted and bucket topics. Those
 //     must return read-only, and equal their source once a new mirror has adopted them.
+//   - An attached cluster follows the store through all losses, and must show the tiered topics
+//     and the schemas after each flush. At the end, another attaches as of one of those flushes.
+//     Neither may write to the store, or have the source's users, ACLs, quotas or queues.
 //
 // The compared facts must not depend on timing. So a compacted topic shows only the last
 // value of each key, and retention.bytes is never reached.

@@ -20,7 +20,18 @@ type feature struct {
 	// concede gives the twin each difference that the fields of a plan name. The
 	// portrait is the twin's, from before any feature has conceded.
 	concede func(w *world, plan *recovery.Plan, before portrait)
+	// flushed runs while the store has all of the subject: before each loss, and at the end.
+	flushed func(w *world)
+	// last runs once, after that.
+	last func(w *world)
 }
+
+// The names of the features on which others depend.
+const (
+	schemasFeature  = "schemas"
+	undeleteFeature = "undelete"
+	aclsFeature     = "ACLs"
+)
 
 // features returns the table. The entries act in its order.
 func features() []feature {
@@ -40,15 +51,16 @@ func features() []feature {
 		{name: "share groups", change: workOnQueues, portray: portrayQueues, concede: concedeQueues},
 		{name: "Streams groups", change: runApplication},
 		{name: "group configs", change: configureGroup, portray: portrayGroupConfigs},
-		{name: "schemas", configure: enableRegistry, change: changeSchemas, portray: portraySchemas},
+		{name: schemasFeature, configure: enableRegistry, change: changeSchemas, portray: portraySchemas},
 		{name: "added partitions", change: addPartition},
 		{name: "moves", change: moveTopic},
 		{name: "deleted and re-created topics", change: deleteTopic},
-		{name: "undelete", configure: openRecoveryWindow, change: deleteOrUndelete},
+		{name: undeleteFeature, configure: openRecoveryWindow, change: deleteOrUndelete},
 		{name: "users", configure: enableLogins, change: changeUser, portray: portrayUsers, concede: concedeUsers},
-		{name: "ACLs", configure: enableAuthorizer, change: changeACL, portray: portrayACLs, concede: checkNamedACLs},
+		{name: aclsFeature, configure: enableAuthorizer, change: changeACL, portray: portrayACLs, concede: checkNamedACLs},
 		{name: "ACLs revoked by a filter", configure: enableAuthorizer, change: revokeByFilter, portray: portrayACLs},
 		{name: "quotas", change: changeQuota, portray: portrayQuotas},
 		{name: "mirrors", change: changeSource, portray: checkMirror, concede: adoptMirrorTopics},
+		{name: "attach", flushed: followSubject, last: viewThePast},
 	}
 }

@@ -95,13 +95,28 @@ func (w *world) live() {
 	w.compare("after more work and a repeated recovery")
 	w.passADay()
 	w.compare("after retention and compaction")
+	w.flush()
+	w.eachFeature(func(f feature) {
+		if f.last != nil {
+			f.last(w)
+		}
+	})
+}
+
+func (w *world) flush() {
+	w.both((*cluster).flush)
+	w.eachFeature(func(f feature) {
+		if f.flushed != nil {
+			f.flushed(w)
+		}
+	})
 }
 
 // lose flushes and destroys the subject. An empty cluster of another size, with other
 // defaults, takes its place.
 func (w *world) lose() {
 	w.compare("before the loss")
-	w.both((*cluster).flush)
+	w.flush()
 	old := w.subject
 	old.sim.Destroy()
 	w.losses++

@@ -32,6 +32,9 @@ type world struct {
 
 	subject, twin *cluster
 	source        *cluster // of the subject's mirror, or nil
+	follower      *cluster // attached to the subject's store, or nil
+	// flushedStates has what the follower has shown after each flush.
+	flushedStates []*tieredState
 	// file is the one that the subject's brokers read. Until a loss, the twin's do too.
 	file   map[string]string
 	losses int
@@ -72,6 +75,9 @@ func (w *world) note(format string, args ...any) {
 
 // now is the time on the machines' wall clocks.
 func (w *world) now() time.Time { return time.Now().Add(w.ahead) }
+
+// has reports whether this seed has a feature.
+func (w *world) has(feature string) bool { return w.streams[feature] != nil }
 
 // eachFeature visits the features of this seed.
 func (w *world) eachFeature(visit func(feature)) {
