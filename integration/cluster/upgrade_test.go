@@ -21,9 +21,9 @@ import (
 	"strandline/integration/kit"
 )
 
-// TestRollingUpgrade upgrades a cluster from the last release, which has the same format level as
-// this build. So the first repair of an object raises the cluster's level while a node of the last
-// release runs, and every node can still go back afterwards.
+// TestRollingUpgrade upgrades a cluster from the last release. The first repair of an object raises
+// the cluster's level while a node of that release runs, and every node can still go back afterwards.
+// Only an attachment needs a higher level, and a cluster with a tier of its own never attaches.
 func TestRollingUpgrade(t *testing.T) {
 	// The build comes before t.Parallel, so that the compiler does not starve the clusters of other tests.
 	level := len(kit.Releases)
@@ -40,6 +40,46 @@ func TestRollingUpgrade(t *testing.T) {
 	u.start(3, "")
 	u.damaged.records()
 	u.clients.stopAndCheck()
+	require.Equal(t, levelAfterRepair, u.Node(1).Feature(levelFeature), "a cluster that does not attach stays at its level")
+	t.Run("an attachment waits for the last node", func(t *testing.T) { attachBeside(t, previous, u.keyedCluster) })
+}
+
+// attachBeside requires that a node of the last release prevents an attachment. Once it is replaced, the
+// attachment raises the format level and locks that release out.
+func attachBeside(t *testing.T, previous string, source *keyedCluster) {
+	if previous == "" {
+		t.Skip("this checkout lacks the last release")
+	}
+	const key = "remote.attach.url"
+	url := "file://" + source.store
+	c := kit.NewCluster(t, 3, map[string]string{key: url, "offsets.topic.num.partitions": "1"})
+	last := c.Node(3)
+	last.Build = previous
+	last.Set(key, "-")
+	c.Start()
+	attach := []string{"tier", "attach", "--topic", "damaged", "--execute"}
+	out, stderr, code := c.Node(1).CLI("", attach...)
+	require.NotZero(t, code)
+	require.Contains(t, out+stderr, "Attached topics need level 7 of strandline.version on every node: upgrade node 3")
+	require.Less(t, c.Node(1).Feature(levelFeature), levelAfterAttach)
+
+	c.Wipe(3) // that release claims its default store at its start, and a store's owner never attaches
+	last.Build = ""
+	last.Set(key, url)
+	c.Start(3)
+	kit.Eventually(t, kit.ClusterTimeout, "the topic is attached", func() bool {
+		_, _, code := c.Node(1).CLI("", attach...)
+		return code == 0
+	})
+	c.AwaitInSync("damaged")
+	require.Equal(t, levelAfterAttach, last.Feature(levelFeature))
+
+	require.Zero(t, last.Stop())
+	last.Build = previous
+	last.Set(key, "-")
+	last.Spawn()
+	require.Equal(t, 3, last.Wait(kit.ClusterTimeout), last.Log())
+	require.Contains(t, last.Log(), "level 7 of strandline.version")
 }
 
 // TestUpgradeFromLevel5 requires that a node of level 5 prevents a mirror and a repair, even while
@@ -70,10 +110,11 @@ func TestUpgradeFromLevel5(t *testing.T) {
 	buildIsRefused(t, u.Cluster, previous, levelAfterRepair)
 }
 
-// The format levels of a rollingUpgrade: that of its bucket topic, and that of a repair.
+// The format levels of a rollingUpgrade: that of its bucket topic, that of a repair, and that of a cluster that attaches to it.
 const (
 	levelBeforeRepair = 5
 	levelAfterRepair  = 6
+	levelAfterAttach  = 7
 )
 
 // rollingUpgrade is three nodes that change their builds under load.

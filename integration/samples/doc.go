@@ -20,6 +20,8 @@
 //   - Level 5 adds a bucket topic, a share group, a Streams group and a schema.
 //   - Level 6 adds a repaired object, and a mirror whose source is gone.
 //
+// From level 5 on, a lone broker also attaches to the sample's bucket, and follows its cluster.
+//
 // A lone broker must also grow into a cluster, and be able to go back to the release of
 // level 1 until a node joins. The short form uses the current build in that release's
 // place.
