@@ -3,12 +3,14 @@ package seams
 import (
 	"fmt"
 	"maps"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/integration/kit/sim"
 	"strandline/tiering/recovery"
@@ -129,11 +131,12 @@ func (w *world) awaitSubject(c *cluster, s *tieredState) {
 	})
 }
 
-// checkCopiedOnce compares what only the attachment of a topic copies: its groups' offsets, and the configs that readers see.
+// checkCopiedOnce compares what only the attachment of a topic copies: its groups' offsets, its queues, and the configs that readers see.
 func (w *world) checkCopiedOnce(c *cluster, plan *recovery.Plan, s *tieredState) {
 	portray := func(of *cluster) portrait {
 		p := portrait{}
 		require.NoError(w.t, portrayOffsets(w, of, p))
+		require.NoError(w.t, portrayQueues(w, of, p))
 		for name := range s.topics {
 			configs := of.configs(name)
 			for _, key := range []string{"compression.type", "message.timestamp.type", "max.message.bytes", "delete.retention.ms"} {
@@ -148,7 +151,7 @@ func (w *world) checkCopiedOnce(c *cluster, plan *recovery.Plan, s *tieredState)
 	require.NoError(w.t, differences(portray(c), portray(w.subject)), c.name)
 }
 
-// checkNeverCopied requires that an attached cluster has none of the source's users, ACLs, quotas and queues.
+// checkNeverCopied requires that an attached cluster has none of the source's users, ACLs and quotas.
 func (w *world) checkNeverCopied(c *cluster) {
 	p := portrait{}
 	require.NoError(w.t, portrayQuotas(w, c, p))
@@ -157,7 +160,6 @@ func (w *world) checkNeverCopied(c *cluster) {
 	}
 	require.Empty(w.t, p, c.name)
 	require.Empty(w.t, c.users(), c.name)
-	require.Empty(w.t, c.queues(), c.name)
 }
 
 // followSubject attaches the flushed subject's new topics to one cluster, which follows through all losses and undeletes.
@@ -188,7 +190,7 @@ func followSubject(w *world) {
 		w.awaitSubject(c, s)
 	}
 	w.flushedStates = append(w.flushedStates, s)
-	time.Sleep(time.Millisecond) // what follows is later than the state
+	time.Sleep(time.Millisecond) // of synctest's clock, so that what follows is later than the state
 }
 
 // viewThePast attaches as of an earlier flush. Since then, the subject was lost, and has deleted, expired and compacted records.
@@ -211,4 +213,47 @@ func viewThePast(w *world) {
 		return differences(got, s.records)
 	})
 	c.requireReadOnly(pick(w, s.topics.Names()...))
+}
+
+// branchOff attaches a writable cluster to the flushed subject. Its records must follow the inherited ones, and outlast a restart.
+func branchOff(w *world) {
+	s := w.tieredState()
+	if len(s.topics) == 0 {
+		return
+	}
+	c := w.attachToSubject("branch")
+	plan := c.attach(recovery.Request{Writable: true})
+	w.note("attach a branch: %+v", *plan)
+	w.awaitSubject(c, s)
+	w.checkCopiedOnce(c, plan, s)
+	w.checkNeverCopied(c)
+
+	topic := pick(w, s.topics.Names()...)
+	inherited := c.offsetAt(topic, 0, latest)
+	record := func(value string) []kmsg.Record { return []kmsg.Record{{Key: []byte(value), Value: []byte(value)}} }
+	c.produce(c.newProducer(nil), topic, 0, w.now(), record("plain"))
+	for _, outcome := range []string{"aborted", "committed"} {
+		p := c.newProducer(new("billing"))
+		c.produce(p, topic, 0, w.now(), record(outcome))
+		c.endTransaction(p, outcome == "committed")
+	}
+	if w.has(schemasFeature) {
+		var registered struct{ ID int }
+		require.Equal(w.t, http.StatusOK, c.ask(http.MethodPost, "/subjects/branch-value/versions", `{"schema":"\"string\""}`, &registered))
+		require.NotContains(w.t, c.schemas, registered.ID, "the branch has reused a schema's id")
+	}
+	c.restart()
+	c.await("reading the branch's own records", func() error {
+		const written = 5 // with the markers
+		records, err := c.read(topic, 0, inherited, inherited+written)
+		if err != nil {
+			return err
+		}
+		var got []string
+		for _, r := range records {
+			got = append(got, fmt.Sprint(r.Offset-inherited, " ", string(r.Value)))
+		}
+		require.Equal(w.t, []string{"0 plain", "3 committed"}, got, topic)
+		return nil
+	})
 }

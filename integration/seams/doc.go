@@ -18,7 +18,8 @@
 //     must return read-only, and equal their source once a new mirror has adopted them.
 //   - An attached cluster follows the store through all losses, and must show the tiered topics
 //     and the schemas after each flush. At the end, another attaches as of one of those flushes.
-//     Neither may write to the store, or have the source's users, ACLs, quotas or queues.
+//     A branch must show the last one, and take records, transactions and a schema of its own.
+//     None may write to the store, or have the source's users, ACLs or quotas.
 //
 // The compared facts must not depend on timing. So a compacted topic shows only the last
 // value of each key, and retention.bytes is never reached.

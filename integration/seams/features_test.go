@@ -62,5 +62,6 @@ func features() []feature {
 		{name: "quotas", change: changeQuota, portray: portrayQuotas},
 		{name: "mirrors", change: changeSource, portray: checkMirror, concede: adoptMirrorTopics},
 		{name: "attach", flushed: followSubject, last: viewThePast},
+		{name: "branches", last: branchOff},
 	}
 }
