@@ -324,7 +324,7 @@ func refused(t *testing.T, why string, settings ...string) {
 func TestNodeKeys(t *testing.T) {
 	t.Parallel()
 	rows := map[string]func(*testing.T){}
-	for _, m := range []map[string]func(*testing.T){nodeRows, shareRows, authorizerRows, tlsRows, consoleRows, loginRows, mirrorRows, storeRows, tierRows, rateRows, quotaRows, offsetsRows, coordinatorRows, fetcherRows, zoneRows, bundleRows, groupRows, streamsRows} {
+	for _, m := range []map[string]func(*testing.T){nodeRows, shareRows, authorizerRows, tlsRows, consoleRows, loginRows, mirrorRows, attachRows, storeRows, tierRows, rateRows, quotaRows, offsetsRows, coordinatorRows, fetcherRows, zoneRows, bundleRows, groupRows, streamsRows} {
 		for k, row := range m {
 			require.NotContains(t, rows, k)
 			rows[k] = row

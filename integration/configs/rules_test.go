@@ -180,8 +180,8 @@ func TestRefusals(t *testing.T) {
 		return nil
 	}
 	for _, k := range config.TopicKeys() {
-		if config.IsMirrorStateKey(k.Name) {
-			continue // no value is right: TestClientsCannotChangeWhatAMirrorSets covers these
+		if config.IsMirrorStateKey(k.Name) || config.IsAttachStateKey(k.Name) {
+			continue // no value is right, which the tests of metadata/controller show
 		}
 		require.True(t, len(wrong(k)) > 0, k.Name)
 		for _, v := range wrong(k) {

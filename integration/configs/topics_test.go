@@ -91,7 +91,7 @@ var topicRows = map[string]func(w way){
 func TestTopicKeys(t *testing.T) {
 	t.Parallel()
 	for _, k := range config.TopicKeys() {
-		if k.Effect == config.Effective && !config.IsMirrorStateKey(k.Name) { // clients cannot set those
+		if k.Effect == config.Effective && !config.IsMirrorStateKey(k.Name) && !config.IsAttachStateKey(k.Name) { // clients cannot set those
 			require.Contains(t, topicRows, k.Name, "a topic key without a row: show its effect, or say with ignored(...) why it has none")
 		} else {
 			require.NotContains(t, topicRows, k.Name, "%s", k.Reason)

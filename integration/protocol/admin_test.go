@@ -392,7 +392,11 @@ func metadataOf(t *testing.T, addr string) {
 	a, aID := create(t, c, 2)
 	b, _ := create(t, c, 1)
 	for version := range int16(14) {
-		resp := metadata(c, version, false, b, a, fresh("nowhere"), a)
+		missing, want := fresh("nowhere"), map[string]int{a: 2, b: 1}
+		if version < 4 {
+			want[missing] = 1 // these versions cannot decline the automatic creation
+		}
+		resp := metadata(c, version, false, b, a, missing, a)
 		require.Len(t, resp.Topics, 3, "each once")
 		found := map[string]int{}
 		for _, m := range resp.Topics {
@@ -409,7 +413,7 @@ func metadataOf(t *testing.T, addr string) {
 				same(t, kerr.UnknownTopicOrPartition, m.ErrorCode)
 			}
 		}
-		require.Equal(t, map[string]int{a: 2, b: 1}, found)
+		require.Equal(t, want, found)
 		require.Len(t, resp.Brokers, 1)
 		require.EqualValues(t, 1, resp.Brokers[0].NodeID)
 		if version >= 1 {
