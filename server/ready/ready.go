@@ -153,8 +153,10 @@ func printBanner(out io.Writer, command, version string, b config.Broker, announ
 		return
 	}
 	first := fmt.Sprintf("echo hello | %[1]s produce greetings%[2]s\n  %[1]s consume greetings --exit-at-end%[2]s", command, flag)
+	storeLabel := "tier"
 	if b.Store.Attached {
-		announcement.Tier += " (another cluster's, which is only read)"
+		storeLabel = "source"
+		announcement.Tier += " (another cluster's store, which this one only reads)"
 		first = fmt.Sprintf("%s topic list%s", command, flag)
 	}
 	if announcement.Temporary != "" {
@@ -168,12 +170,12 @@ func printBanner(out io.Writer, command, version string, b config.Broker, announ
   admin      %s
   console    %[7]s%[8]s
   data       %[3]s
-  tier       %s
+  %-10[10]s %[4]s
 
 Try, in another terminal:
   %[9]s
   %[5]s tier status%[6]s
-`, strings.Join(announcement.Listeners, ", "), announcement.Admin, announcement.Data, announcement.Tier, command, flag, announcement.Console, schemas, first)
+`, strings.Join(announcement.Listeners, ", "), announcement.Admin, announcement.Data, announcement.Tier, command, flag, announcement.Console, schemas, first, storeLabel)
 	if member {
 		fmt.Fprintf(out, "  %s cluster status%s\n", command, flag)
 	}

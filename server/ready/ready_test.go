@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -49,4 +50,17 @@ func TestTheTierIsNamedOnceItIsConfiguredOrUsed(t *testing.T) {
 		require.Equal(t, url, TierLabel(b, plain, false))
 		require.Equal(t, TierOff, TierLabel(b, plain, true))
 	}
+}
+
+func TestTheBannerOfAnAttachedNodeNamesItsSourceAndSuggestsNoWrite(t *testing.T) {
+	banner := func(attached bool) string {
+		var out strings.Builder
+		b := config.Broker{Roles: []string{config.RoleBroker, config.RoleController}, Store: config.Store{Attached: attached}}
+		printBanner(&out, "strandline", "1.0", b, Announcement{Listeners: []string{"PLAINTEXT://localhost:9092"}, Tier: "s3://events/prod"})
+		return out.String()
+	}
+	require.Contains(t, banner(false), "\n  tier       s3://events/prod\n")
+	require.Contains(t, banner(false), "strandline produce")
+	require.Contains(t, banner(true), "\n  source     s3://events/prod (")
+	require.NotContains(t, banner(true), "produce")
 }
