@@ -223,7 +223,8 @@ func printLossesAndWarnings(w io.Writer, p *recovery.Plan) {
 func nextStepsText(c *client.Flags, r recovery.Request, p *recovery.Plan) string {
 	switch topics := len(p.Topics) + p.HiddenTopics; {
 	case topics == 0 && p.TakesOverFrom == "" && !p.Whole && !r.AbandonUnrecovered:
-		return "No topic needs a recovery."
+		return "No topic needs a recovery. Within remote.recovery.window.ms, --topic NAME brings back a deleted topic.\n" +
+			"For records that retention, a trim or compaction has removed, see --as-of in `strandline tier attach --help`."
 	case r.Execute && topics == 0 && p.TakesOverFrom == "":
 		return "The recovery is complete."
 	case r.Execute:

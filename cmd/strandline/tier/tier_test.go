@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/admin/report"
+	"strandline/tiering/recovery"
 )
 
 func TestErrorsComeBelowTheTable(t *testing.T) {
@@ -17,4 +18,10 @@ func TestErrorsComeBelowTheTable(t *testing.T) {
 	table, below, _ := strings.Cut(out.String(), "\n\n")
 	require.NotContains(t, table, "denied")
 	require.Equal(t, "topic a partition 0, 1: access denied\n", below)
+}
+
+func TestARecoveryWithNothingToDoNamesTheWaysToUndoADeletion(t *testing.T) {
+	text := nextStepsText(nil, recovery.Request{}, &recovery.Plan{})
+	require.Contains(t, text, "--topic")
+	require.Contains(t, text, "--as-of")
 }
