@@ -11,6 +11,7 @@ import (
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
 	"strandline/internal/planted"
+	"strandline/metadata/config"
 )
 
 // remoteState reads the leader epochs and producer state at RemoteEndOffset from the object store, but only if the log ends
@@ -63,7 +64,11 @@ func (p *Partition) catalogLogStartOffset() cluster.Offset {
 // alignWithTier resets the local log if it ends before RemoteEndOffset or LogStartOffset, or diverges from the remote tier
 // (P7); writeMu is held.
 func (p *Partition) alignWithTier(state RemoteState) error {
-	return p.alignWithTierAtLogLevel(state, slog.LevelWarn)
+	level := slog.LevelWarn
+	if p.settings.Load().Attach == config.AttachBranch && p.log.EndOffset() == 0 {
+		level = slog.LevelDebug // every log of a branch begins at the end of the inherited records
+	}
+	return p.alignWithTierAtLogLevel(state, level)
 }
 
 // alignWithTierAtLogLevel is alignWithTier, and logs at the given level if the log ends before the tier.

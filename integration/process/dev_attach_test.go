@@ -155,6 +155,7 @@ func TestDevAttachesABranchAndKeepsItsRecords(t *testing.T) {
 	branch.does("own\n", "produce", "orders")
 	want := branch.everything("orders")
 	require.Len(t, want, 13)
+	require.NotContains(t, s.Log(), "log ends before its remote part", "a new branch has lost nothing")
 	require.Equal(t, 1.0, s.Metric("strandline_attached_topic_info", `topic="orders"`, `mode="branch"`))
 	require.Contains(t, branch.page("/console/produce?topic=orders"), `name="value"`)
 
