@@ -30,7 +30,7 @@ func (d Dev) checkFolders(b config.Broker, set map[string]Property) error {
 	}
 	if set[storeKey].Source == devSource && d.ranWithOtherSettings(b) {
 		return fmt.Errorf("%s has logs but no tier folder, so a broker with other settings wrote it, and the default retention could delete its records; "+
-			"start that broker with its own configuration, or accept the defaults with --set %s=%s", d.Dir, storeKey, b.Store.URL)
+			"start that broker with its own configuration, repeat --attach if it was attached, or accept the defaults with --set %s=%s", d.Dir, storeKey, b.Store.URL)
 	}
 	return nil
 }

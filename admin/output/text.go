@@ -5,12 +5,14 @@ import (
 	"math"
 	"strconv"
 	"strings"
+	"time"
 	"unicode"
 	"unicode/utf8"
 
 	"strandline/admin/report"
 	"strandline/admin/units"
 	"strandline/internal/textfile"
+	"strandline/metadata/config"
 )
 
 func IntUnlessNegative(n int64) OptionalInt { return OptionalInt{n, n >= 0} }
@@ -50,6 +52,8 @@ func SettingText(key, value string) (printed, meaning string) {
 	switch {
 	case err != nil || !isTime && !strings.HasSuffix(key, ".bytes"):
 		return value, ""
+	case key == config.AttachAsOfKey:
+		return value, time.UnixMilli(n).UTC().Format(time.RFC3339Nano)
 	case n == math.MaxInt64:
 		return "unlimited", ""
 	case n == -2 && strings.HasPrefix(key, "local."):

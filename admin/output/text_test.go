@@ -44,3 +44,8 @@ func TestSettingsHaveUnits(t *testing.T) {
 		require.Equal(t, c[2:], []string{value, meaning})
 	}
 }
+
+func TestTheTimeOfAnAttachmentIsNoDuration(t *testing.T) {
+	_, meaning := SettingText("attach.as.of.ms", "1798634046109")
+	require.Equal(t, "2026-12-30T12:34:06.109Z", meaning)
+}

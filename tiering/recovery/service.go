@@ -219,7 +219,11 @@ func (s *Service) startOrJoinJob(r Request, id string) (*job, error) {
 			}
 		})
 		if err != nil && r.Execute {
-			s.cfg.Logger.Warn("the recovery from the object store has stopped", "command", r.Command(), "err", err)
+			message := "the recovery from the object store has stopped"
+			if r.Attach {
+				message = "the attachment has stopped"
+			}
+			s.cfg.Logger.Warn(message, "command", r.Command(), "err", err)
 		}
 	})
 	return j, nil
