@@ -151,8 +151,13 @@ func TestAnAttachedClusterRefusesEveryWrite(t *testing.T) {
 	view.refused("--writable", "topic", "trim", "orders", "--before", "end")
 	view.refused("--writable", "topic", "alter", "orders", "--config", "retention.ms=1")
 	for _, args := range [][]string{
-		{"tier", "recover"}, {"tier", "recover", "--execute"}, {"tier", "resume"}, {"tier", "flush"}, {"tier", "verify"},
-		{"topic", "create", "own", "--config", "remote.storage.enable=true"}, {"topic", "create", "own", "--config", "write.path=bucket"},
+		{"tier", "recover"},
+		{"tier", "recover", "--execute"},
+		{"tier", "resume"},
+		{"tier", "flush"},
+		{"tier", "verify"},
+		{"topic", "create", "own", "--config", "remote.storage.enable=true"},
+		{"topic", "create", "own", "--config", "write.path=bucket"},
 		{"topic", "alter", "orders", "--config", "remote.storage.enable=false"},
 	} {
 		view.refused("remote.attach.url", args...)

@@ -23,26 +23,7 @@ const codeDeletionFails finding.Code = "deletion-fails"
 func (r *Reporter) localTierStatus(topic cluster.TopicID) report.Tier {
 	status := report.Tier{Partitions: []report.TierPartition{}, Deleting: r.deletedTopics(), Usage: r.StoreUsage(), ZoneUsage: r.crossZoneUsage()}
 	store := r.storeStatus()
-	status.Store = report.Store{OK: store.OK, URL: r.Broker.Store.URL, Attached: r.Broker.Store.Attached, LastError: store.LastError}
-	status.Store.Checksum, status.Store.Warnings = store.Checksum, slices.Concat(store.Warnings, r.Parts.Sweeper.Warnings(), r.growthWarnings())
-	if !status.Store.Attached {
-		status.Store.RecoveryWindowMs = new(r.Broker.TierRecoveryWindow.Milliseconds())
-	}
-	if warning := backup.CredentialsWarning(r.Meta.Image(), *r.Broker); warning != "" && !status.Store.Attached {
-		status.Store.Warnings = append(status.Store.Warnings, warning)
-	}
-	if err := r.Parts.Bundles.DeletionError(); err != nil {
-		status.Store.Warnings = append(status.Store.Warnings, err.Error())
-	}
-	if err := r.Parts.Ownership.RenewalFailure(); err != nil { // store.OK ignores this failure, because uploads continue
-		status.Store.OK, status.Store.LastError = false, err.Error()
-		if !store.OK {
-			status.Store.LastError = joinMessages(store.LastError, err.Error())
-		}
-	}
-	if err := r.Parts.Withheld(); err != nil {
-		status.Store.OK, status.Store.LastError = false, joinMessages(err.Error(), status.Store.LastError)
-	}
+	status.Store = r.describeStore(store)
 	cache := r.Parts.Cache.Stats()
 	status.Cache = report.Cache{Bytes: cache.Bytes, LimitBytes: cache.LimitBytes}
 	sweeping := r.Parts.Sweeper.Status().LastErrors
@@ -108,6 +89,31 @@ func (r *Reporter) localTierStatus(topic cluster.TopicID) report.Tier {
 	}
 	status.DeletionErrors = finding.Texts(status.Undeleted)
 	return status
+}
+
+// describeStore adds to the state of the store what else keeps this broker from using it.
+func (r *Reporter) describeStore(store archive.StoreStatus) report.Store {
+	described := report.Store{OK: store.OK, URL: r.Broker.Store.URL, Attached: r.Broker.Store.Attached, LastError: store.LastError}
+	described.Checksum, described.Warnings = store.Checksum, slices.Concat(store.Warnings, r.Parts.Sweeper.Warnings(), r.growthWarnings())
+	if !described.Attached {
+		described.RecoveryWindowMs = new(r.Broker.TierRecoveryWindow.Milliseconds())
+	}
+	if warning := backup.CredentialsWarning(r.Meta.Image(), *r.Broker); warning != "" && !described.Attached {
+		described.Warnings = append(described.Warnings, warning)
+	}
+	if err := r.Parts.Bundles.DeletionError(); err != nil {
+		described.Warnings = append(described.Warnings, err.Error())
+	}
+	if err := r.Parts.Ownership.RenewalFailure(); err != nil { // store.OK ignores this failure, because uploads continue
+		described.OK, described.LastError = false, err.Error()
+		if !store.OK {
+			described.LastError = joinMessages(store.LastError, err.Error())
+		}
+	}
+	if err := r.Parts.Withheld(); err != nil {
+		described.OK, described.LastError = false, joinMessages(err.Error(), described.LastError)
+	}
+	return described
 }
 
 // joinMessages combines two messages. Either may be empty.

@@ -16,7 +16,9 @@ func TestAttachedRules(t *testing.T) {
 	aborted := Record{Offset: 2, Content: Content{ID: ID{3, 1}, Txn: 2}}
 	first, rewritten := []Object{{"first", 0, 3}}, []Object{{"rewritten", 0, 3}}
 	uploads := []Event{
-		{Kind: TxnCommitSent, Txn: 1}, {Kind: TxnCommitted, Txn: 1}, {Kind: TxnAborted, Txn: 2},
+		{Kind: TxnCommitSent, Txn: 1},
+		{Kind: TxnCommitted, Txn: 1},
+		{Kind: TxnAborted, Txn: 2},
 		{Kind: Uploaded, End: 3, Records: []Record{plain, committed, aborted}},
 		{Kind: Listed, End: 3, Objects: first, Asked: began},
 	}
