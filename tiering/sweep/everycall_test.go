@@ -59,6 +59,7 @@ type tier struct {
 	written map[*tiertest.Replica][]tiertest.Batch
 	archive *archive.Archiver
 	sweep   *sweep.Sweeper
+	cache   *rangecache.Cache
 	log     *remotelog.Log
 	broken  atomic.Pointer[string] // the first invariant that did not hold
 }
@@ -158,6 +159,7 @@ func (w *tier) start() {
 	})
 	cache, err := rangecache.Open(rangecache.Config{FS: w.disk, Dir: tierCache, LimitBytes: 1 << 20})
 	require.NoError(w.t, err)
+	w.cache = cache
 	w.disk.SetInjector(w.inject)
 	w.log = remotelog.New(remotelog.Config{
 		Store: w.store, Catalog: w.catalog, Submitter: w.catalog, Cache: cache, Location: w.own.Location, BadObjectBackoff: 5 * time.Second,
@@ -324,6 +326,12 @@ func (w *tier) life() {
 	w.archived(w.deleted)
 	w.readBack(w.kept)
 	w.readBack(w.deleted)
+	// The cache writes a file only for a range that is asked for again after a pause. Once its memory is freed, reads use the file.
+	time.Sleep(10 * time.Second)
+	w.readBack(w.kept)
+	time.Sleep(10 * time.Minute)
+	w.cache.Trim()
+	w.readBack(w.kept)
 	before, _ := w.catalog.Summary(w.kept.TP)
 
 	// A leader that died while uploading.
