@@ -67,8 +67,14 @@ func (d *Disk) Break() {
 func (d *Disk) Repair() {
 	d.t.Helper()
 	d.unmount()
-	if out, err := exec.Command(sbin("mount"), "-o", "loop", d.image, d.Path).CombinedOutput(); err != nil {
-		d.t.Fatalf("mount: %v\n%s", err, out)
+	// A mount namespace that another test has made meanwhile keeps the broken file system alive. Mounting the same
+	// image would join that one, so a copy is mounted.
+	broken := d.image
+	d.image += "-repaired"
+	for _, args := range [][]string{{"cp", broken, d.image}, {sbin("mount"), "-o", "loop", d.image, d.Path}} {
+		if out, err := exec.Command(args[0], args[1:]...).CombinedOutput(); err != nil {
+			d.t.Fatalf("%s: %v\n%s", args[0], err, out)
+		}
 	}
 }
 
