@@ -109,8 +109,8 @@ func (w *watched) everyQueryHasData(ofMirrors bool) {
 	}
 	exprs = slices.DeleteFunc(exprs, func(expr string) bool { return strings.Contains(expr, "strandline_mirror_") != ofMirrors })
 	// A healthy cluster lacks these. The test reads them after it has killed a broker.
-	// Only a cluster with TLS has metrics about it. Those of tables come from another program.
-	exprs = slices.DeleteFunc(exprs, regexp.MustCompile(`ALERTS|strandline_tls_|strandline[_-]table|state!="in_sync"}$`).MatchString)
+	// Only a cluster with TLS has metrics about it, and only an attached one about that. Those of tables come from another program.
+	exprs = slices.DeleteFunc(exprs, regexp.MustCompile(`ALERTS|strandline_tls_|strandline_attached_|strandline[_-]table|state!="in_sync"}$`).MatchString)
 	w.eventually(func(c *assert.CollectT) {
 		exprs = slices.DeleteFunc(exprs, func(expr string) bool {
 			return slices.ContainsFunc(w.values(c, expr), func(v float64) bool { return !math.IsNaN(v) })
