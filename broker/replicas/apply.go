@@ -314,7 +314,7 @@ func (m *Manager) openReplica(settings config.Topic, f folder, o openOptions) *r
 			FlushSlots:     func() chan struct{} { return home.Load().slots },
 			EarlySyncSlots: func() chan struct{} { return home.Load().earlySlots },
 			DiskFull:       func() bool { return m.Space.diskFull(home.Load()) },
-			DiskLow:        func() bool { return m.Space.diskLow(home.Load()) },
+			DiskLow:        func() bool { return m.Space.diskLowNow(home.Load()) },
 			Withheld:       m.cfg.Withheld,
 			OnNoSpace:      func(err error) { home.Load().recordNoSpace(err) },
 			Shortage:       func() partition.DiskShortage { return home.Load().shortage() },

@@ -52,3 +52,28 @@ func TestAWriteLooksAtTheFreeSpace(t *testing.T) {
 	began := d.room.update(fs.usage, reserve, false)
 	require.True(t, began, "the housekeeping says so")
 }
+
+// The clock stands still, as if all appends fitted between two checks of a client's write.
+func TestAMirrorMeasuresBeforeEachAppendNearTheReserve(t *testing.T) {
+	const reserve, appendBytes = 24 << 20, 4 << 20
+	fs := &shrinking{usage: disk.Usage{FreeBytes: 2 * nearReserveBytes, TotalBytes: 1 << 40}}
+	space := &Space{fs: fs, reserve: reserve, now: func() time.Time { return time.Unix(1000, 0) }}
+	d := &dir{Dir: &logdir.Dir{}}
+	_, err := space.measure(d)
+	require.NoError(t, err)
+	require.False(t, space.diskLowNow(d))
+	require.Equal(t, 1, fs.asked, "far from the reserve, the last measurement is enough")
+
+	fs.usage.FreeBytes = 3 * reserve
+	_, err = space.measure(d)
+	require.NoError(t, err)
+	for !space.diskFull(d) && !space.diskLowNow(d) {
+		fs.usage.FreeBytes -= appendBytes
+		require.GreaterOrEqual(t, fs.usage.FreeBytes, int64(reserve), "the mirror must leave room for clients")
+	}
+	require.True(t, space.diskLow(d), "the status must show why the mirror waits")
+
+	asked := fs.asked
+	require.True(t, space.diskLowNow(d))
+	require.Equal(t, asked, fs.asked, "paused partitions ask often, and must not measure")
+}

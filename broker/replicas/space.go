@@ -138,6 +138,23 @@ func (s *Space) diskLow(d *dir) bool {
 	return d.room.full.Load() || d.freeBytes.Load() < s.mirrorPauseThreshold()
 }
 
+// diskLowNow is diskLow for a mirror that is about to append. Near the threshold it measures every time, because a mirror
+// appends megabytes at once, and several appends fit within nearReserveCheckEvery.
+func (s *Space) diskLowNow(d *dir) bool {
+	if s.diskLow(d) {
+		return true
+	}
+	if d.offlineErr() != nil || d.totalBytes.Load() == 0 || d.freeBytes.Load()-s.mirrorPauseThreshold() >= nearReserveBytes {
+		return false
+	}
+	usage, err := s.fs.Usage(d.Path)
+	if err != nil {
+		return false // housekeeping will get the same error and handle it
+	}
+	d.freeBytes.Store(usage.FreeBytes)
+	return usage.FreeBytes < s.mirrorPauseThreshold()
+}
+
 // LowDirs returns the log directories to which mirrors must pause their writes. It does not wait for a disk.
 func (s *Space) LowDirs() (low []cluster.DirectoryID) {
 	for _, d := range s.dirs {
