@@ -9,4 +9,8 @@
 //
 // May not touch: the log that the records are appended to, Kafka's error codes,
 // the wire.
+//
+// Offsets that a transaction sends are pending until it ends. Of two commits to one partition, the one
+// sent later wins, whenever its transaction ends. An offset does not expire while another is pending
+// for its partition. Deleting a group, an offset or a topic also discards the pending offsets.
 package group

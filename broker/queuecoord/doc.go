@@ -45,4 +45,15 @@
 // # Errors
 //
 // Those of this package, and of packages queue, group and partition.
+//
+// # Corner cases
+//
+//   - A dead letter's partition is its record's partition, modulo the number of partitions.
+//   - A dead letter lacks the key and value if its topic refuses them, as for their size, or if
+//     retention or a trim has deleted the record.
+//   - In a compacted topic, a dead letter without a key gets the key GROUP:TOPIC:PARTITION:OFFSET.
+//   - If a log loses its last records, the records that reuse those offsets are delivered.
+//   - The queues of an undeleted topic go on where they were.
+//   - A broker's sessions may use 128 MiB, at 512 bytes for each of their partitions. One connection
+//     gets a quarter of those bytes, and of group.share.max.share.sessions.
 package queuecoord

@@ -29,4 +29,10 @@
 // # Errors
 //
 // Those of package txn.
+//
+// # Corner cases
+//
+//   - A jump of the clock does not affect a running timeout. After a failover, the new coordinator's
+//     clock decides how much of it is left.
+//   - After `strandline txn abort`, the id's timeout is at most 1 s until a producer uses it again.
 package txncoord

@@ -5,4 +5,7 @@
 // It owns the processes that it starts: each ends with the test that asked for
 // it. Everything listens on loopback, on ports that the system chose. Outside integration,
 // only tests may import it.
+//
+// TEST_EARLIER_BUILDS=DIR uses the binary DIR/COMMIT, if it exists, instead of building that commit.
+// TEST_UPGRADE_FROM=COMMIT gives TestRollingUpgrade another build of the last release's level.
 package kit

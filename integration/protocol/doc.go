@@ -9,4 +9,53 @@
 // With STRANDLINE_REFERENCE=host:port, tests that need no settings of their own run
 // against that broker instead. This compares their expectations with Apache Kafka,
 // and it is how the answers in testdata were recorded.
+//
+// # Rare differences from Apache Kafka
+//
+// docs/divergence.md has the differences that most users can meet. These are the others. The tables
+// walkDiffers here and transitionDifferences in integration/transactions name single answers.
+//
+// Producers and transactions:
+//
+//   - These records get INVALID_RECORD, although Kafka stores them: those with wrong length fields or
+//     lengths below -1, and uncompressed ones with irregular offset deltas. So do bytes after the
+//     batch. Bytes after a compressed frame are dropped.
+//   - The response to a duplicate has a log append time only if the topic uses it.
+//   - If a marker overtakes a batch's verification, the batch gets the retriable NOT_ENOUGH_REPLICAS,
+//     not INVALID_TXN_STATE.
+//   - EndTxn 5 from a fenced producer never passes for a retry.
+//   - DescribeTransactions also lists the partitions that already have their marker.
+//   - Until a deletion of records inside an open transaction reaches the followers, the last stable
+//     offset is unavailable. ListOffsets answers OFFSET_NOT_AVAILABLE, and a fetch shows -1.
+//
+// Groups:
+//
+//   - A commit larger than one batch gets INVALID_COMMIT_OFFSET_SIZE, not UNKNOWN_SERVER_ERROR.
+//   - If a request that describes groups or reads offsets has more than two repeated entries, each is
+//     answered only once.
+//   - A group that has only offsets disappears with its last offset, not at the next expiry check.
+//   - In a KIP-848 group, an unknown classic member that claims partitions gets UNKNOWN_MEMBER_ID.
+//   - In a share group, acknowledging offsets past all delivered ones always gives
+//     INVALID_RECORD_STATE.
+//   - A member of a Streams group that reports the wrong tasks gets its assignment again.
+//   - If Create is denied for some internal topics of a Streams group, the others are still created.
+//
+// Administration:
+//
+//   - Topics are created, deleted and grown even with a timeout of 0 or less.
+//   - A retention.ms that comes from the file's log.retention.hours or log.retention.minutes has the
+//     source STATIC_BROKER_CONFIG.
+//   - A reassignment may name a cordoned broker that already has the replica.
+//   - A request that changes over 256 KiB of users, ACLs or quotas is stored in steps, first those that
+//     take rights away. Kafka stores it atomically, but refuses more than 10,000 changes.
+//   - An ACL or filter with an unknown type, operation or permission gets INVALID_REQUEST for that
+//     item.
+//   - A quota gets INVALID_REQUEST and is not stored if its ip is a host name, its value is NaN or
+//     infinity, or its entity is repeated.
+//
+// Message formats v0 and v1, compared with Kafka 3.9:
+//
+//   - A response holds at most 8 MiB beyond its first message, and partitions take turns to be first.
+//     All converted responses share 64 MiB.
+//   - ListOffsets 0 counts a log's remote part as one segment.
 package protocol

@@ -25,7 +25,7 @@ var walk = map[int16]walkRow{
 }
 
 // walkDiffers names answers that are not Apache Kafka's: a pattern over "API
-// version scenario", and the reason, which docs/divergence.md has too.
+// version scenario", and the reason, which docs/divergence.md or doc.go has too.
 var walkDiffers = map[string]string{
 	"Fetch 1[678] a broker that is no replica, who leads": "it is told where the leader is",
 	"Share(Fetch|Acknowledge) . never delivered":          "the member does not hold the records, as after a change of leader",

@@ -25,4 +25,7 @@
 // A lone broker must also grow into a cluster, and be able to go back to the release of
 // level 1 until a node joins. The short form uses the current build in that release's
 // place.
+//
+// A cluster stores its nodes' addresses, so the sample of level N needs the ten loopback ports from
+// 26000 + 10 × N.
 package samples

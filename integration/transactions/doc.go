@@ -8,4 +8,7 @@
 // TestClientsGoOnWhileEachBrokerIsKilled and TestClientsOnALoneBroker use Java and
 // franz-go. Their long forms add confluent-kafka, sarama, kafkajs, aiokafka and
 // kafka-python.
+//
+// TEST_CLIENT=sarama runs those two tests with one library, and TestBucketTopicsThroughKills of
+// integration/clients too.
 package transactions

@@ -29,7 +29,8 @@ var transitionRequests = map[string]func(*rawTxn) int16{
 	"abort2":  func(r *rawTxn) int16 { return r.end(5, false) },
 }
 
-// transitionDifferences are our answers where they are not Kafka's. See docs/divergence.md.
+// transitionDifferences are our answers where they are not Kafka's. See docs/divergence.md
+// and the package comment of integration/protocol.
 var transitionDifferences = map[string]string{
 	// Only the current instance can resume, and it always can.
 	"v2 new add, previous resume": "PRODUCER_FENCED, Ongoing 1",

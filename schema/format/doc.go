@@ -23,4 +23,17 @@
 // The verdicts on Avro are those of Avro's Java library, but a refusal names only the first field.
 //
 // Goroutines: none. A [Schema] is safe for concurrent use.
+//
+// # Limits
+//
+// These add to the limits in docs/schemas.md:
+//
+//   - Parsing a schema, or comparing two, may take 2,000,000 steps and 64 MiB.
+//   - A JSON Schema with its references has at most 10,000 objects and booleans, 1,000 different
+//     targets of $ref, and about 2,000 ids that are URLs.
+//   - An Avro array of nulls has at most 4,096 elements.
+//   - A JSON number has at most 2,000 characters, and an exponent of 2,000.
+//   - Encoding refuses a value that takes too many steps to check, or that needs a JSON Schema pattern
+//     with a lookahead, a backreference or more than 2 KiB.
+//   - An Avro decimal with more digits than its schema allows decodes, but encoding refuses it.
 package format

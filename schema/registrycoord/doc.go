@@ -20,4 +20,12 @@
 // Goroutines: one during each call to another broker. Requests drive all work, so an idle registry costs nothing.
 //
 // Errors: *registry.Error. Whatever does not recover within a request's time has CodeUnavailable.
+//
+// # Limits under load
+//
+//   - A broker works on 64 requests at once, and others wait up to 10 s.
+//   - It parses schemas near their limits one at a time, for seconds each. Up to 31 more such requests
+//     wait for 8 s, and the rest get 503. Reads and smaller schemas do not wait for them.
+//   - A request that parses many schemas, such as a transitive check, has 16,000,000 steps for all of
+//     them. Past that it gets 422.
 package registrycoord

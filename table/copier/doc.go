@@ -8,4 +8,11 @@
 //
 // Goroutines: those of the session's source.Reader, and one for the current attempt of a step. An
 // attempt that does not return is abandoned with its session, and the log then shows all goroutines.
+//
+// # Corner cases
+//
+//   - A starting writer waits for the tier if a partition's last record is only there.
+//   - A schema adds no columns if it needs more than about 10,000 (fewer with long names), or would
+//     bring the table past 20,000.
+//   - A key that a JSON object repeats keeps its last value.
 package copier

@@ -7,4 +7,7 @@
 // A Table is for one goroutine. Goroutines: none that outlive a call.
 //
 // Errors: ErrNoTable, ErrReplaced, ErrConflict, rules.Gaps and *rules.StopError. Any other error may be transient.
+//
+// By default a table keeps 100 snapshots and all of the last hour, as far as they fit 512 KiB. Except
+// for those of tags and branches, no snapshot stays more than five days after the next one was made.
 package warehouse

@@ -44,4 +44,7 @@
 //
 // A Result has the leader's code, or ErrNoLeader or ErrTimedOut. After either error the
 // batch may have been appended.
+//
+// After producer.id.expiration.ms, a producer's next batch gets NOT_ENOUGH_REPLICAS once, which clients
+// retry.
 package forward

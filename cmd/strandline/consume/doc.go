@@ -1,3 +1,7 @@
 // Package consume is `strandline consume`: it prints a topic's records, alone or as a
 // member of a consumer group.
+//
+// With --decode, eight bytes may be a plain 64-bit number that only looks like a schema id. Such a key
+// gets no warning if it does not decode. If the registry denies the id of such a key or value, that
+// counts as not decoding, and not as a failure of the registry.
 package consume
