@@ -13,5 +13,5 @@
 // Limits: MaxConnections requests at once, a header of 64 KiB, header and body within
 // 10 s, idle connections for 2 minutes. Responses have no deadline, since a
 // profile takes as long as it is asked to. At socketsMax open connections, a new one
-// closes the oldest idle one.
+// closes the oldest idle one. That limit is lower where descriptors are short. A console form has 30 s to arrive.
 package admin

@@ -47,4 +47,7 @@
 // Those of packages group and txn. Log and view errors become ErrNotCoordinator,
 // ErrCoordinatorLoading or ErrCoordinatorNotAvailable. Corruption errors are
 // returned unchanged.
+//
+// A committed offset takes about 100 bytes in metadata.log.dir/views. Each commit adds 100 to 200 bytes to
+// __consumer_offsets until compaction removes it. Groups without members take no memory.
 package groupcoord

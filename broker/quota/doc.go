@@ -10,6 +10,10 @@
 // charges further ones like waiting. A delay exceeds a second only after a client has used
 // a window's worth beyond its quota, and at least 0.25 s.
 //
+// Logins, downloads from the store and the controller's work are not charged.
+//
+// A broker tracks 20,000 quotas in use. Beyond that, the new clients of a default quota share one account.
+//
 // Owns: the precedence of entities (rules.go), rates and delays (account.go), the
 // accounts (quotas.go), the muting of one connection (client.go), the measuring of CPU
 // time (work.go), and the recent use by client (usage.go). The first two are pure.

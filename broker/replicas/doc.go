@@ -3,6 +3,12 @@
 // image changes, and runs retention, compaction, flush and checkpoint passes over
 // them.
 //
+// A log directory is full below disk.reserved.bytes of free space, after ENOSPC or EDQUOT, or with fewer than 8
+// free inodes. In the last three cases, writes resume once a test write succeeds and an eighth of the disk or
+// 128 MiB is free.
+//
+// After a kill, the records that were not synced are synced in the background, from 10 s after the next start.
+//
 // Owns: the registry from partition to replica; when folders are made and removed,
 // and when checkpoints and clean-shutdown files are written.
 //

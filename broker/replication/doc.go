@@ -1,6 +1,9 @@
 // Package replication moves records from leaders to followers, and ISR proposals from
 // leaders to the controller. broker/partition decides what the records mean.
 //
+// A follower that was away for longer than delete.retention.ms copies a compacted partition again, so that no
+// deleted key returns. In a tiered topic, it starts at the tier's end.
+//
 // Owns: a fetcher for each broker that leads a replica hosted here, a session for each
 // broker that follows this one, and their connections.
 // May not touch: files, the image, client connections.

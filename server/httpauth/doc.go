@@ -1,6 +1,8 @@
 // Package httpauth decides which requests reach the pages of the console or the schema registry,
 // and as which user.
 //
+// A node keeps the 1,024 most recently used sessions, and at most 16 for each user.
+//
 // Owns: whether the console is on, the checks of host and origin, the security headers,
 // logins and sessions, read-only mode, and the limits on requests.
 // May not touch: rights. Brokers decide those, since a page is a Kafka client of its own

@@ -9,4 +9,8 @@
 // pure too, and also says what write.path=bucket would save for each ordinary topic.
 //
 // The package starts no goroutine and stores nothing, so a restart begins a new count.
+//
+// The estimate includes the requests for bundles, but not their storage. The saving assumes batches of 16 KiB
+// at a steady rate, spread evenly over the topic's brokers. It is cautious, because it assumes that all those
+// brokers read each bundle. No saving is given while a broker is missing.
 package billing

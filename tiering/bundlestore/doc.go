@@ -1,6 +1,9 @@
 // Package bundlestore writes, downloads and deletes the bundles of bucket topics. It
 // implements the port of broker/bucket/bundle over an object store.
 //
+// If a writer's clock is behind by more than the retention, its bundles may stay until the daily full listing.
+// `tier verify` and `tier recover` ignore bundles.
+//
 // Owns: the objects under bundles/ (see FORMAT.md), and the downloaded spans in memory.
 // May not touch: any other object. It does not parse the batches.
 //

@@ -9,6 +9,9 @@
 // different store on each machine. A broker therefore puts an object under a new
 // random key and asks the others to read it. A copy of the store lacks that object.
 //
+// A new cluster's search for data without an owner ends after 8,000 unrelated objects, of which one folder
+// counts for at most 1,000.
+//
 // Owns: the objects under owner/ (see tiering/manifest/FORMAT.md); the node's files
 // remote-store.json, remote-claim.json and accept-data-loss; the verdict on each other
 // broker, in memory. May not touch: the metadata and segment objects, which it only reads.

@@ -3,6 +3,11 @@
 // replay does not write to the disk. A range gets a file if it is asked for again, or if
 // memory is full of ranges that readers still need.
 //
+// A range counts as asked for again if that happens at least two seconds later, and within the next
+// remote.cache.size.bytes of remote reads. A range also gets a file if a slow consumer keeps fetching, but has
+// not reached it after two minutes. Frozen consumers can fill the memory too. A batch that does not fit takes
+// extra memory, two at a time. Idle memory is freed within half a minute.
+//
 // Owns: the memory of the ranges, the cache directory, its lock, its chunk files
 // (FORMAT.md), and the downloads that bring ranges in. May not touch: object stores
 // (ranges come through a Source), catalogs, record batches.

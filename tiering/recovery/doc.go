@@ -15,6 +15,11 @@
 //
 // Guard withholds the partitions of a restored cluster until Service has repaired them.
 //
+// A recovery reads at most 500,000 partitions of a topic, and as many empty partitions in one run. It reads
+// about 3 million group offsets from one object, and 12 million in all. An invalid topic config counts as a
+// loss. The cluster notes the replication factor of 5,000 deleted topics; any other returns with the default
+// factor and without its queues.
+//
 // Owns: metadata-checkpoint in each log directory; comparison-pending, recovery-pending and
 // recovery-count in metadata.log.dir (FORMAT.md).
 //

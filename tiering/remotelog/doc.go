@@ -2,6 +2,8 @@
 // RemoteLog and LogStartKeeper over the catalog, an object store and a cache of
 // ranges.
 //
+// A window holds at most 192 MiB, and at most 48 small objects are read ahead at once.
+//
 // Owns: the lookup from an offset, a time or an epoch to bytes (catalog entry,
 // object index, position, chunks); parsed indexes in memory, up to a limit;
 // read-ahead for sequential readers; the list of objects found bad; dropping

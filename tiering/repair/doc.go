@@ -2,6 +2,8 @@
 // or a follower. The new object gets a new key, and a swap makes it live. So no cache and no
 // manifest can take one object for the other.
 //
+// A follower that cannot repair an object gives up its copy once it falls behind the leader's local log.
+//
 // Owns: the repairs, and the file bad-objects.json. May not touch: the logs, other than to
 // read them. It deletes only its own unconfirmed uploads. tiering/remotelog keeps the findings
 // and the local copies.

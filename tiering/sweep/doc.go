@@ -2,6 +2,9 @@
 // retention to remote segments, writes manifests, deletes the objects of dead
 // segments and deleted topics, and compares bucket and catalog.
 //
+// A deletion that the store throttles is retried after a pause. After a crash, a deleted topic stays listed as
+// deleting for remote.upload.deadline.ms, because an interrupted upload may still arrive.
+//
 // Owns: the timing and order of these tasks. May not touch: local segments; live
 // objects.
 //

@@ -1,6 +1,10 @@
 // Package logdir reads and writes the files that a log directory has around its logs,
 // and refuses a directory that is foreign, unmounted or in use.
 //
+// After a kill in the first moments of a run, the copy of log-start-offset-checkpoint is out of date. If
+// untiered topics depend on that file, evident damage then stops the start with a remedy. A removed file, or a
+// wrong offset inside the log, does not.
+//
 // Owns: the identity and lock of each directory (Dirs), the list of known directories
 // in metadata.log.dir, the names of folders (Key, Folder), partition.metadata, the
 // checkpoints (Checkpoint, Loader) and the clean-shutdown file.

@@ -1,3 +1,7 @@
 // Package groups is the console's list of groups, a group's page, and the reset of its
 // offsets. The data and the rules are those of `strandline group`.
+//
+// To show how far behind a group is, a page fetches the first unread record of at most 100 partitions, those
+// with the most lag first. It waits for at most 1.5 s. A record in the store costs two GETs, and may show only
+// at the next load.
 package groups

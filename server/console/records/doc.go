@@ -5,4 +5,15 @@
 // reads for about a second, and answers with a page that links to its continuation.
 // The script follows these links and moves their rows into the open page. It follows a
 // live topic in the same way. So reading ends as soon as the browser stops asking.
+//
+// A list shows 4 KiB of each value, and a record's own page 2 MiB. A batch that decompresses to more than 32
+// MiB is not shown. A search's limit counts bytes as they are fetched or as they decompress, whichever is more.
+// Binary data that looks like many schema ids can use up a page's time for the registry.
+//
+// An export fails at an unreadable partition, at a schema that its search cannot get, and at a record with over
+// 1,000 headers. If a topic is deleted while it is followed, the page waits for a new topic of that name.
+//
+// The jq command below a search of a field can give other results than the page. It misses names that hold a
+// dot or an index, may round numbers, orders strings such as "NaN" as numbers, and looks inside strings that
+// hold JSON.
 package records
