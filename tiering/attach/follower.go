@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"strandline/internal/cluster"
+	"strandline/internal/disk"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
 	"strandline/metadata/watch"
@@ -54,8 +55,8 @@ type Follower struct {
 
 // followed is what a Follower remembers of one partition. The catalog is the only progress, so all of it may be lost.
 type followed struct {
-	// stepping is held during a step, and guards position.
-	stepping sync.Mutex
+	// stepping is held during a step, which waits for the store. It guards position.
+	stepping disk.Mutex
 	position position
 
 	// The fields below are guarded by Follower.mu.
