@@ -117,6 +117,8 @@ type Partition struct {
 	Removing        []cluster.BrokerID  `json:"removing,omitempty"`
 	UnderReplicated bool                `json:"underReplicated"`
 	UnderMinISR     bool                `json:"underMinIsr"`
+	// Protected says that the topic has deletion.protection=true.
+	Protected bool `json:"protected,omitempty"`
 
 	// The fields below are set for an offline partition.
 	Copies          []SurvivingReplica `json:"survivors,omitempty"`

@@ -7,7 +7,8 @@ type Topic struct {
 	Topic      string             `json:"topic"`
 	ID         string             `json:"id"`
 	Tiered     bool               `json:"tiered"`
-	Mirror     string             `json:"mirror,omitempty"` // set if the topic is a read-only copy
+	Mirror     string             `json:"mirror,omitempty"`    // set if the topic is a read-only copy
+	Protected  bool               `json:"protected,omitempty"` // deletion.protection
 	Retention  []ConfigSource     `json:"retention"`
 	Overrides  []ConfigSource     `json:"overrides,omitempty"` // the configs that are set on the topic itself
 	Partitions []PartitionState   `json:"partitions"`

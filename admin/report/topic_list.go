@@ -21,7 +21,8 @@ type TopicTraits struct {
 	ReadOnly bool `json:"readOnly,omitempty"`
 
 	// The other fields come from the topic's configs, so they need DescribeConfigs on it. Describe on the cluster shows Mirror,
-	// Attached and AsOfMs too.
+	// Protected, Attached and AsOfMs too.
+	Protected bool   `json:"protected,omitempty"`
 	Mirror    string `json:"mirror,omitempty"`
 	Compacted bool   `json:"compacted,omitempty"`
 	Bucket    bool   `json:"bucket,omitempty"`

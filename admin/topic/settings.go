@@ -81,7 +81,7 @@ func (s Settings) InheritedValues() map[string]string {
 // retention, which removes only local copies of uploaded records.
 func (s Settings) Losses(name string, change Change) (losses []string) {
 	l := s.layers()
-	before := config.EffectiveTopic(l)
+	before := config.EffectiveRetention(l)
 	for _, pair := range change.Set {
 		key, value, _ := strings.Cut(pair, "=")
 		l.Topic[key] = value
@@ -89,22 +89,9 @@ func (s Settings) Losses(name string, change Change) (losses []string) {
 	for _, key := range change.Reset {
 		delete(l.Topic, key)
 	}
-	after := config.EffectiveTopic(l)
-	if !before.CleanupPolicy.Delete() {
-		before.RetentionTime, before.RetentionBytes = config.Forever, config.Unlimited
+	losses = before.Losses(config.EffectiveRetention(l))
+	if harm := InternalTopicWarning(name); change.Partitions >= 0 && harm != "" {
+		losses = append(losses, "With more partitions, "+harm+".")
 	}
-	compacts := func(t config.Topic) bool { return t.CleanupPolicy.Compact() && (!t.Tiered || t.TierCompacted) }
-	add := func(happens bool, sentence string) {
-		if happens {
-			losses = append(losses, sentence)
-		}
-	}
-	add(after.CleanupPolicy.Delete() && after.RetentionTime < before.RetentionTime, "Retention gets shorter: records older than retention.ms are deleted.")
-	add(after.CleanupPolicy.Delete() && after.RetentionBytes < before.RetentionBytes, "Retention gets smaller: the oldest records beyond retention.bytes are deleted.")
-	add(compacts(after) && !compacts(before), "Compaction starts: it keeps only the last record of each key.")
-	add(compacts(after) && after.MinCompactionLag < before.MinCompactionLag, "Compaction removes the older records of a key sooner.")
-	add(compacts(after) && after.DeleteRetention < before.DeleteRetention, "Compaction removes tombstones sooner.")
-	add(before.Tiered && !after.Tiered, "The tier is turned off: records that are only in the bucket are deleted.")
-	add(change.Partitions >= 0 && InternalTopicWarning(name) != "", "With more partitions, "+InternalTopicWarning(name)+".")
 	return losses
 }

@@ -111,6 +111,35 @@ var errOnlyCompacted = client.KafkaErrorf(kerr.PolicyViolation, "a topic with cl
 var errAttachedReadOnly = client.KafkaErrorf(kerr.PolicyViolation, "the topic is attached read-only, and cannot be trimmed; "+
 	"trim it at the source, or run `strandline tier attach --writable` on a new cluster")
 
+func protectedTrimError(name string) error {
+	return client.KafkaErrorf(kerr.PolicyViolation, "topic %s has %s=true, and cannot be trimmed; first lift the protection with `strandline topic alter %[1]s --config %[2]s=false`",
+		name, config.ProtectionKey)
+}
+
+// trimRefusal returns why a topic with these settings cannot be trimmed, or nil.
+func trimRefusal(name string, topic config.Topic) error {
+	switch {
+	case topic.Attach.ReadOnly():
+		return errAttachedReadOnly
+	case topic.Protected:
+		return protectedTrimError(name)
+	case !topic.CleanupPolicy.Delete():
+		return errOnlyCompacted
+	}
+	return nil
+}
+
+// explainRefusedTrim finds the reason for a POLICY_VIOLATION, because DeleteRecords has no error message.
+func explainRefusedTrim(ctx context.Context, adm *kadm.Client, name string) error {
+	if settings, err := readSettings(ctx, adm, name); err == nil {
+		if refusal := trimRefusal(name, config.EffectiveTopic(settings.layers())); refusal != nil {
+			return refusal
+		}
+	}
+	return client.KafkaErrorf(kerr.PolicyViolation, "topic %s cannot be trimmed: it has %s=true or cleanup.policy=compact, or is a read-only copy; see `strandline topic describe %[1]s`",
+		name, config.ProtectionKey)
+}
+
 // Preview returns what the trim would delete, and changes nothing.
 func (t TrimOptions) Preview(ctx context.Context, c *client.Flags, name string) (plan TrimPlan, err error) {
 	before, err := t.position(c)
@@ -137,12 +166,11 @@ func (t TrimOptions) Preview(ctx context.Context, c *client.Flags, name string) 
 		plan = TrimPlan{Topic: name, TopicID: IDText(detail.ID)}
 		// If the configs cannot be read, for example without DescribeConfigs permission, leave this check to the broker.
 		if settings, err := readSettings(ctx, conn.Admin(), name); err == nil {
-			switch topic := config.EffectiveTopic(settings.layers()); {
-			case topic.Attach.ReadOnly():
-				return errAttachedReadOnly
-			case !topic.CleanupPolicy.Delete():
-				return errOnlyCompacted
-			case topic.CleanupPolicy.Compact():
+			topic := config.EffectiveTopic(settings.layers())
+			if err := trimRefusal(name, topic); err != nil {
+				return err
+			}
+			if topic.CleanupPolicy.Compact() {
 				plan.Warnings = []string{"the topic is compacted, so a key with no later record is deleted altogether"}
 			}
 		}
@@ -246,7 +274,7 @@ func deleteRecords(ctx context.Context, adm *kadm.Client, name string, cuts []Pa
 		case !ok:
 			failed.Add(name, c.Partition, cmp.Or(client.FirstBrokerError(lost), client.ErrNoAnswer))
 		case errors.Is(a.Err, kerr.PolicyViolation):
-			return errOnlyCompacted
+			return explainRefusedTrim(ctx, adm, name)
 		case errors.Is(a.Err, kerr.RequestTimedOut):
 			failed.Add(name, c.Partition, client.KafkaErrorf(kerr.RequestTimedOut, "not every replica has confirmed the new start; see `strandline cluster status`, and trim again"))
 		case client.IsAuthorizationError(a.Err):

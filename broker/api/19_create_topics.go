@@ -30,6 +30,7 @@ func (h *Handler) createTopics(ctx context.Context, c call, req *kmsg.CreateTopi
 		asked []request.NewTopic
 		at    []int // each submitted topic's index in the response
 	)
+	unsupported := h.protectionUnsupported()
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		out := kmsg.NewCreateTopicsResponseTopic()
@@ -47,6 +48,8 @@ func (h *Handler) createTopics(ctx context.Context, c call, req *kmsg.CreateTopi
 			setCreateOutcome(&out, deniedOutcome(codeTopicAuthorizationFailed))
 		} else if n, bad := newTopic(t); bad.code != codeNone {
 			setCreateOutcome(&out, bad)
+		} else if _, set := n.Configs[config.ProtectionKey]; set && unsupported.code != codeNone {
+			setCreateOutcome(&out, unsupported)
 		} else {
 			asked, at = append(asked, n), append(at, len(resp.Topics))
 		}

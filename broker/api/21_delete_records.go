@@ -8,6 +8,7 @@ import (
 
 	"strandline/internal/cluster"
 	"strandline/metadata/access"
+	"strandline/metadata/image"
 )
 
 // concurrentRecordDeletionsMax limits how many replicated partitions a DeleteRecords request processes in parallel.
@@ -22,6 +23,7 @@ func (h *Handler) deleteRecords(ctx context.Context, c call, req *kmsg.DeleteRec
 	var deletions sync.WaitGroup
 	var leaders requestsByLeader[kmsg.DeleteRecordsRequest, kmsg.DeleteRecordsResponseTopicPartition]
 	slots := make(chan struct{}, concurrentRecordDeletionsMax)
+	current := sync.OnceValues(func() (*image.Image, error) { return h.currentImage(ctx) })
 	for i := range req.Topics {
 		asked := &req.Topics[i]
 		t := kmsg.NewDeleteRecordsResponseTopic()
@@ -46,6 +48,9 @@ func (h *Handler) deleteRecords(ctx context.Context, c call, req *kmsg.DeleteRec
 			var replica Partition
 			if code == codeNone {
 				replica, p.ErrorCode = h.replica(topic, a.Partition)
+			}
+			if p.ErrorCode == codeNone {
+				p.ErrorCode = protectionCode(current, topic.ID)
 			}
 			switch {
 			case p.ErrorCode != codeNone:

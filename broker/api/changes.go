@@ -21,14 +21,9 @@ func (h *Handler) auditChange(c call, req kmsg.Request, resp kmsg.Response) {
 	}
 	log := func(code int16, format string, args ...any) {
 		dry := reflect.ValueOf(req).Elem().FieldByName("ValidateOnly")
-		if dry.IsValid() && dry.Bool() || code != codeNone && code != codeRequestTimedOut && code != codeUnknownServerError {
-			return
+		if !dry.IsValid() || !dry.Bool() {
+			h.auditItem(c, code, format, args...)
 		}
-		result, rights := "NONE", h.rights(c)
-		if code != codeNone {
-			result = kerr.TypedErrorForCode(code).Message
-		}
-		h.cfg.Audit.Change(rights.Caller, rights.API, fmt.Sprintf(format, args...), result)
 	}
 	// Each audit function lists the fields that it logs, so that no secret can slip in.
 	auditTopicChanges(req, resp, log)
@@ -36,6 +31,18 @@ func (h *Handler) auditChange(c call, req kmsg.Request, resp kmsg.Response) {
 	auditPartitionChanges(req, resp, log)
 	auditShareOffsetChanges(req, resp, log)
 	auditAccessChanges(req, resp, log)
+}
+
+// auditItem logs one item of a request, unless its error code says that nothing has changed.
+func (h *Handler) auditItem(c call, code int16, format string, args ...any) {
+	if code != codeNone && code != codeRequestTimedOut && code != codeUnknownServerError {
+		return
+	}
+	result, rights := "NONE", h.rights(c)
+	if code != codeNone {
+		result = kerr.TypedErrorForCode(code).Message
+	}
+	h.cfg.Audit.Change(rights.Caller, rights.API, fmt.Sprintf(format, args...), result)
 }
 
 // auditCreation logs that a Metadata request starts to create a topic.

@@ -85,6 +85,9 @@ func (h *Handler) changeConfigs(ctx context.Context, from call, changes []config
 		if c.bad.code == codeNone {
 			c.bad = h.validateCordonedLogDirs(c.AlterConfig)
 		}
+		if c.bad.code == codeNone {
+			c.bad = h.prepareForProtection(from, &c.AlterConfig)
+		}
 		if c.bad.code == codeNone && c.resource.kind == kmsg.ConfigResourceTypeBrokerLogger {
 			out[i] = h.changeLoggers(c.AlterConfig, validateOnly)
 			continue
@@ -116,6 +119,9 @@ func (h *Handler) changeConfigs(ctx context.Context, from call, changes []config
 		}
 		if o.code == codeNone && !validateOnly {
 			h.reportCordonedLogDirs(ctx, asked[i])
+		}
+		if !validateOnly {
+			h.auditLifting(from, asked[i], o.code)
 		}
 		out[at[i]] = o
 	}

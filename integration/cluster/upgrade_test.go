@@ -23,7 +23,7 @@ import (
 
 // TestRollingUpgrade upgrades a cluster from the last release. The first repair of an object raises
 // the cluster's level while a node of that release runs, and every node can still go back afterwards.
-// Only an attachment needs a higher level, and a cluster with a tier of its own never attaches.
+// Only an attachment or a protected topic needs a higher level, and a cluster with a tier of its own never attaches.
 func TestRollingUpgrade(t *testing.T) {
 	// The build comes before t.Parallel, so that the compiler does not starve the clusters of other tests.
 	level := len(kit.Releases)
@@ -44,7 +44,7 @@ func TestRollingUpgrade(t *testing.T) {
 	t.Run("an attachment waits for the last node", func(t *testing.T) { attachBeside(t, previous, u.keyedCluster) })
 }
 
-// attachBeside requires that a node of the last release prevents an attachment. Once it is replaced, the
+// attachBeside requires that a node of the last release prevents an attachment and protection. Once it is replaced, the
 // attachment raises the format level and locks that release out.
 func attachBeside(t *testing.T, previous string, source *keyedCluster) {
 	if previous == "" {
@@ -61,6 +61,9 @@ func attachBeside(t *testing.T, previous string, source *keyedCluster) {
 	out, stderr, code := c.Node(1).CLI("", attach...)
 	require.NotZero(t, code)
 	require.Contains(t, out+stderr, "Attached topics need level 7 of strandline.version on every node: upgrade node 3")
+	_, stderr, code = c.Node(1).CLI("", "topic", "create", "ledger", "--config", "deletion.protection=true")
+	require.NotZero(t, code)
+	require.Contains(t, stderr, "deletion.protection needs level 7 of strandline.version on every node: upgrade node 3")
 	require.Less(t, c.Node(1).Feature(levelFeature), levelAfterAttach)
 
 	c.Wipe(3) // that release claims its default store at its start, and a store's owner never attaches

@@ -49,14 +49,17 @@ var nodeRows = map[string]func(t *testing.T){
 		n := with(t, "auto.create.topics.enable=true")
 		n.eventually("the topic is created", func() bool { return autoCreate(n) == 0 })
 	},
-	"auto.rebalance.enable":           autoRebalance,
-	"auto.rebalance.replace.after.ms": autoReplace,
-	"cordoned.log.dirs":               cordons,
-	"broker.heartbeat.interval.ms":    heartbeats,
-	"broker.id":                       func(t *testing.T) { require.Equal(t, 7, with(t, "broker.id=7").Ready.NodeID) },
-	"broker.rack":                     func(t *testing.T) { require.Equal(t, "r1", *brokers(t, with(t, "broker.rack=r1"))[0].Rack) },
-	"broker.replicas.max":             replicasMax,
-	"broker.session.timeout.ms":       sessionTimeout,
+	"auto.rebalance.enable":               autoRebalance,
+	"auto.rebalance.replace.after.ms":     autoReplace,
+	"topic.policy.max.partitions":         policyMaxPartitions,
+	"topic.policy.min.replication.factor": policyMinReplication,
+	"topic.policy.name.pattern":           policyNamePattern,
+	"cordoned.log.dirs":                   cordons,
+	"broker.heartbeat.interval.ms":        heartbeats,
+	"broker.id":                           func(t *testing.T) { require.Equal(t, 7, with(t, "broker.id=7").Ready.NodeID) },
+	"broker.rack":                         func(t *testing.T) { require.Equal(t, "r1", *brokers(t, with(t, "broker.rack=r1"))[0].Rack) },
+	"broker.replicas.max":                 replicasMax,
+	"broker.session.timeout.ms":           sessionTimeout,
 	"compat.legacy.clients": func(t *testing.T) {
 		lowest := func(n *running) int16 {
 			for _, k := range ask[*kmsg.ApiVersionsResponse](n, kmsg.NewPtrApiVersionsRequest()).ApiKeys {

@@ -52,6 +52,7 @@ var topicRows = map[string]func(w way){
 	config.LeaderThrottledKey:        throttledCopy("leader", "0:1", "leader.replication.throttled.rate=1"),
 	config.FollowerThrottledKey:      throttledCopy("follower", "*", "follower.replication.throttled.rate=1"),
 	config.ReassignmentRateKey:       throttledCopy("", "1"),
+	config.ProtectionKey:             deletionProtection,
 	"delete.retention.ms":            deleteRetention,
 	"file.delete.delay.ms":           fileDeleteDelay,
 	"flush.messages":                 flushes("2"),
@@ -122,6 +123,9 @@ func TestTopicKeys(t *testing.T) {
 				}
 				t.Run(synonym, func(t *testing.T) {
 					w := way{running: n.to(t), key: synonym, kind: ofBroker, of: []string{"", "1"}[i%2]}
+					if synonym == "min.insync.replicas" { // it cannot be set for one broker
+						w.of = ""
+					}
 					t.Cleanup(func() { w.mustAlter(w.kind, w.of, synonym) })
 					row(w)
 				})

@@ -56,7 +56,20 @@ func drawFileDefaults(w *world, file map[string]string) {
 // changes holds new values of configs. Nil deletes one.
 type changes map[string]*string
 
+// alter changes configs, and lifts any protection in its way for that moment.
 func (c *cluster) alter(kind kmsg.ConfigResourceType, name string, values changes) {
+	var affected []string
+	switch kind {
+	case kmsg.ConfigResourceTypeTopic:
+		affected = []string{name}
+	case kmsg.ConfigResourceTypeBroker:
+		affected = c.topics().Names()
+	}
+	defer c.setProtection(c.lift(affected...), true)
+	c.alterOnly(kind, name, values)
+}
+
+func (c *cluster) alterOnly(kind kmsg.ConfigResourceType, name string, values changes) {
 	resource := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kind, ResourceName: name}
 	for key, value := range values {
 		change := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: key, Value: value}

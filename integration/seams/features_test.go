@@ -60,6 +60,7 @@ func features() []feature {
 		{name: aclsFeature, configure: enableAuthorizer, change: changeACL, portray: portrayACLs, concede: checkNamedACLs},
 		{name: "ACLs revoked by a filter", configure: enableAuthorizer, change: revokeByFilter, portray: portrayACLs},
 		{name: "quotas", change: changeQuota, portray: portrayQuotas},
+		{name: "protection", change: protectTopic},
 		{name: "mirrors", change: changeSource, portray: checkMirror, concede: adoptMirrorTopics},
 		{name: "attach", flushed: followSubject, last: viewThePast},
 		{name: "branches", last: branchOff},

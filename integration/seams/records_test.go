@@ -143,6 +143,7 @@ func deleteRecords(w *world) {
 	o.At = w.twin.offsetAt(o.Topic, o.Partition, latest) * pick(w, int64(1), 2, 4) / 4
 	w.note("delete the records of %s-%d before %d", o.Topic, o.Partition, o.At)
 	w.both(func(c *cluster) {
+		defer c.setProtection(c.lift(o.Topic), true)
 		get(c, func() (kadm.DeleteRecordsResponses, error) {
 			return c.DeleteRecords(ctx, kadm.OffsetsList{o}.Offsets())
 		})

@@ -73,6 +73,7 @@ func (c *cluster) create(name string, partitions int32, replicas int, own map[st
 }
 
 func (c *cluster) delete(name string) {
+	c.lift(name)
 	get(c, func() (kadm.DeleteTopicResponse, error) { return c.DeleteTopic(ctx, name) })
 }
 
@@ -179,6 +180,7 @@ func openRecoveryWindow(_ *world, file map[string]string) { file["remote.recover
 // at once or in a later round, and so perhaps on another cluster.
 func deleteOrUndelete(w *world) {
 	if t, ok := w.anyTopic(); ok && w.deleted == "" && w.chance(2) && w.twin.configs(t.Topic).tiered() {
+		w.both(func(c *cluster) { c.lift(t.Topic) })
 		w.write(t, nil)
 		w.both((*cluster).flush)
 		w.note("delete %s by mistake", t.Topic)

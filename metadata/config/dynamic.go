@@ -129,6 +129,7 @@ func checkUpdateModes(keys []Key, allBrokers bool) error {
 		{"Cannot update these configs dynamically", func(k Key) bool { return k.Dynamic == ReadOnly }},
 		{"These security configs can be dynamically updated only per-listener using the listener prefix", func(k Key) bool { return k.Dynamic == PerListener }},
 		{"Cannot update these configs at default cluster level, broker id must be specified", func(k Key) bool { return allBrokers && k.Dynamic == PerBroker }},
+		{"Cannot update these configs for one broker, set them at default cluster level", func(k Key) bool { return !allBrokers && isTopicPolicyKey(k.Name) }},
 	} {
 		var names []string
 		for _, k := range keys {

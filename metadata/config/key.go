@@ -108,7 +108,7 @@ func keyErr(key, format string, args ...any) error {
 
 var (
 	topicTable  = newKeyTable(TopicScope, topicKeys())
-	brokerTable = newKeyTable(BrokerScope, brokerKeys(), authorizerKeys(), nodeKeys(), connectionKeys(), quotaKeys(), tlsKeys(), consoleKeys(), schemaRegistryKeys(), mirrorIAMKeys(), saslKeys(), storeKeys(), bucketKeys(), zoneKeys(), PriceKeys(), cleanerKeys(), throttleKeys(), groupBrokerKeys(), shareBrokerKeys(), streamsBrokerKeys(), offsetsTopicKeys(), transactionKeys(), leaderBalanceKeys(), replicaPlacementKeys(), ignoredKeys(), unsafeKeys())
+	brokerTable = newKeyTable(BrokerScope, brokerKeys(), authorizerKeys(), nodeKeys(), connectionKeys(), quotaKeys(), tlsKeys(), consoleKeys(), schemaRegistryKeys(), mirrorIAMKeys(), saslKeys(), storeKeys(), bucketKeys(), zoneKeys(), PriceKeys(), cleanerKeys(), throttleKeys(), groupBrokerKeys(), shareBrokerKeys(), streamsBrokerKeys(), offsetsTopicKeys(), transactionKeys(), leaderBalanceKeys(), replicaPlacementKeys(), topicPolicyKeys(), ignoredKeys(), unsafeKeys())
 	groupTable  = newKeyTable(GroupScope, groupKeys())
 )
 

@@ -194,7 +194,7 @@ delegation.token.secret.key PASSWORD -
 principal.builder.class CLASS org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder broker
 security.providers STRING -
 `},
-	{"policies are Java classes, which cannot run here", `
+	{"policies are Java classes, which cannot run here; use the topic.policy.* keys and the topic config deletion.protection", `
 alter.config.policy.class.name CLASS -
 create.topic.policy.class.name CLASS -
 `},

@@ -67,6 +67,8 @@ type Topic struct {
 	Bucket bool
 	// Attach is attach.mode.
 	Attach AttachMode
+	// Protected is deletion.protection.
+	Protected bool
 
 	SegmentBytes  int64 // segment.bytes, or internal.segment.bytes if that is set
 	SegmentAge    time.Duration
@@ -280,6 +282,7 @@ func EffectiveTopic(l Layers) Topic {
 	}
 	t.Bucket = l.Topic[WritePathKey] == WritePathBucket
 	t.Attach = AttachMode(l.Topic[AttachModeKey])
+	t.Protected = IsProtected(l.Topic)
 	t.TierCompacted = t.Tiered && l.topicSetsCompact()
 	t.CompressionType = l.resolve(topicTable.byName["compression.type"]).text
 	if l.resolve(topicTable.byName["message.timestamp.type"]).text == "LogAppendTime" {

@@ -44,11 +44,13 @@ func (b *Broker) SharedDefaults() map[string]string {
 	for _, key := range []string{
 		"num.partitions", "default.replication.factor", "offsets.topic.replication.factor", "transaction.state.log.replication.factor",
 		"min.insync.replicas", "unclean.leader.election.enable", "log.remote.storage.compacted.enable", defaultWritePathKey,
+		policyMinReplicationKey, policyMaxPartitionsKey, policyNamePatternKey,
 	} {
 		if value, set := b.Static[key]; set {
 			shared[key] = value
 		}
 	}
+	b.addRetentionEntries(shared)
 	return shared
 }
 

@@ -58,6 +58,9 @@ func topicKeys() []Key {
 			withSynonyms("compression.zstd.level"),
 		defineKey("delete.retention.ms", Long, "86400000", atLeast(0), "How long compaction keeps a tombstone or transaction marker after the records that it covers are gone.").
 			withSynonyms("log.cleaner.delete.retention.ms"),
+		defineKey(ProtectionKey, Bool, "false", nil,
+			"Whether requests that would discard the topic's records are refused: deletion, DeleteRecords, and configs or dynamic defaults that keep less. "+
+				"Only a request that changes nothing else lifts it.").notInKafka(),
 		defineKey("errors.deadletterqueue.group.enable", Bool, "false", nil, "Whether share groups may use this topic as a dead-letter topic."),
 		defineKey("file.delete.delay.ms", Long, "60000", atLeast(0), "How long a deleted segment file stays on disk under another name.").
 			withSynonyms("log.segment.delete.delay.ms"),

@@ -16,19 +16,27 @@ type TopicCheck struct {
 	TierAvailable bool
 }
 
-// ValidateTopic checks a whole set of topic overrides. The error's message is
-// Kafka's.
-func ValidateTopic(c TopicCheck) error {
-	names := slices.Sorted(maps.Keys(c.Layers.Topic))
+// ValidateTopicValues is the part of ValidateTopic that checks each override by itself.
+func ValidateTopicValues(overrides map[string]string) error {
+	names := slices.Sorted(maps.Keys(overrides))
 	for _, name := range names {
 		if _, ok := topicTable.byName[name]; !ok {
 			return keyErr(name, "Unknown topic config name: %s", name)
 		}
 	}
 	for _, name := range names {
-		if _, _, err := topicTable.byName[name].parse(c.Layers.Topic[name]); err != nil {
+		if _, _, err := topicTable.byName[name].parse(overrides[name]); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// ValidateTopic checks a whole set of topic overrides. The error's message is
+// Kafka's.
+func ValidateTopic(c TopicCheck) error {
+	if err := ValidateTopicValues(c.Layers.Topic); err != nil {
+		return err
 	}
 	l := c.Layers
 	if lo, hi := l.int("min.compaction.lag.ms"), l.int("max.compaction.lag.ms"); lo > hi {

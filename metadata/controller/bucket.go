@@ -77,9 +77,12 @@ func (c *Controller) nextLeaderEpochRecords(t *image.Topic) []command.Record {
 	return pack.records()
 }
 
-// raiseLevelForTopics raises the metadata level if any record creates a mirror topic or sets write.path=bucket.
+// raiseLevelForTopics raises the metadata level if any record creates a mirror topic, or sets deletion.protection or write.path=bucket.
 // If some nodes do not support that level, it returns an error that lists them.
 func (c *Controller) raiseLevelForTopics(records []command.Record) error {
+	if slices.ContainsFunc(records, setsProtectionKey) {
+		return c.requireMetadataLevel(image.ProtectionLevel, c.img.ProtectionUnsupportedReason())
+	}
 	if slices.ContainsFunc(records, createsMirrorTopic) {
 		return c.raiseLevelForMirrors()
 	}

@@ -33,12 +33,14 @@ func (c *Controller) alterConfigs(r request.AlterConfigs) (request.Result, error
 		counts[resource{a.Kind, a.Name}]++
 	}
 	var records []command.Record
-	for n, a := range r.Resources {
+	batch := c.newConfigBatch(r)
+	for _, n := range brokersLast(r.Resources) {
+		a := r.Resources[n]
 		if counts[resource{a.Kind, a.Name}] > 1 {
 			result.Errs[n] = request.Refuse(request.ErrInvalidRequest, "Each resource must appear at most once.")
 			continue
 		}
-		rs, err := c.alterConfig(a)
+		rs, err := c.alterConfig(a, batch)
 		result.Errs[n] = err
 		if err == nil {
 			records = append(records, c.img.ExcludeFromRecovery(exclusionsOfDeletedKeys(a)...)...)
@@ -73,6 +75,20 @@ func (c *Controller) alterConfigs(r request.AlterConfigs) (request.Result, error
 	return result, nil
 }
 
+// brokersLast returns the indexes of the resources, with those of brokers at the end. A default then meets the topics as the
+// request leaves them.
+func brokersLast(resources []request.AlterConfig) []int {
+	var others, brokers []int
+	for n, a := range resources {
+		if a.Kind == request.BrokerResource {
+			brokers = append(brokers, n)
+		} else {
+			others = append(others, n)
+		}
+	}
+	return append(others, brokers...)
+}
+
 // exclusionsOfDeletedKeys returns the exclusions of the group or cluster-wide configs that a request deletes.
 // They include the keys that are not set here, because the lost cluster may have set them.
 func exclusionsOfDeletedKeys(a request.AlterConfig) (exclusions []image.RecoveryExclusion) {
@@ -92,7 +108,7 @@ func changesKey(cc command.ConfigsChanged, key string) bool {
 	return slices.ContainsFunc(cc.Changes, func(x command.ConfigChange) bool { return x.Key == key })
 }
 
-func (c *Controller) alterConfig(a request.AlterConfig) ([]command.Record, error) {
+func (c *Controller) alterConfig(a request.AlterConfig, batch *configBatch) ([]command.Record, error) {
 	keys := map[string]bool{}
 	for _, op := range a.Ops {
 		if keys[op.Key] {
@@ -106,16 +122,16 @@ func (c *Controller) alterConfig(a request.AlterConfig) ([]command.Record, error
 	}
 	switch a.Kind {
 	case request.TopicResource:
-		return c.alterTopic(a)
+		return c.alterTopic(a, batch)
 	case request.BrokerResource:
-		return c.alterBroker(a)
+		return c.alterBroker(a, batch)
 	case request.GroupResource:
 		return c.alterGroup(a)
 	}
 	return nil, request.Refuse(request.ErrInvalidRequest, "Unknown resource type %d", a.Kind)
 }
 
-func (c *Controller) alterTopic(a request.AlterConfig) ([]command.Record, error) {
+func (c *Controller) alterTopic(a request.AlterConfig, batch *configBatch) ([]command.Record, error) {
 	if a.Name == "" {
 		return nil, request.Refuse(request.ErrInvalidRequest, "Default topic resources are not allowed.")
 	}
@@ -126,14 +142,18 @@ func (c *Controller) alterTopic(a request.AlterConfig) ([]command.Record, error)
 	if !exists {
 		t = &image.Topic{}
 	}
-	after, diff, err := applyConfigOps(t.Configs, a, config.TopicKey)
+	after, diff, err := applyConfigOps(t.Configs, keepingProtection(t, a), config.TopicKey)
 	if err != nil {
 		return nil, err
 	}
-	if err := checkClientConfigChanges(t, diff); err != nil {
+	if err := cmp.Or(checkClientConfigChanges(t, diff), c.checkProtectionSupported(after), c.checkTopicProtection(t, after, batch)); err != nil {
 		return nil, err
 	}
-	return c.topicConfigRecords(t, after, diff, a)
+	records, err := c.topicConfigRecords(t, after, diff, a)
+	if err == nil {
+		batch.topics[t.ID] = after
+	}
+	return records, err
 }
 
 // checkClientConfigChanges refuses the changes to a topic's configs that no client may make. t is empty for a new topic.
@@ -218,7 +238,7 @@ func (c *Controller) clearELR(t *image.Topic) []command.Record {
 	return pack.records()
 }
 
-func (c *Controller) alterBroker(a request.AlterConfig) ([]command.Record, error) {
+func (c *Controller) alterBroker(a request.AlterConfig, batch *configBatch) ([]command.Record, error) {
 	id := cluster.NoBroker
 	if a.Name != "" {
 		n, err := strconv.ParseInt(a.Name, 10, 32)
@@ -267,13 +287,14 @@ func (c *Controller) alterBroker(a request.AlterConfig) ([]command.Record, error
 	if len(diff) == 0 {
 		return nil, nil
 	}
-	if err := c.checkDefaultCleanupPolicy(id, after); err != nil {
+	if err := cmp.Or(c.checkInheritedProtection(id, after, a.HiddenTopics, batch), c.checkDefaultCleanupPolicy(id, after)); err != nil {
 		return nil, err
 	}
 	rec := command.ConfigsChanged{Kind: a.Kind, Broker: id, Changes: diff}
 	if command.Size(rec) > command.RecordsMaxBytes {
 		return nil, request.Refuse(request.ErrInvalidConfig, "The changes are too large together.")
 	}
+	batch.brokers[id] = after
 	records := []command.Record{rec}
 	if changesKey(rec, minISRKey) {
 		for t := range c.img.Topics() {

@@ -49,6 +49,8 @@
 //     have. It takes no move back whose added replica stands in for one that is out of sync.
 //   - N13 No request or move adds a replica to a broker at its limit, except for an internal
 //     topic or a restore of replicas that the broker has on its disk.
+//   - N14 No client's request deletes a protected topic, or makes any broker keep fewer of its
+//     records. A request that lifts the protection changes no other key.
 //
 // Errors: *request.Error with one of that package's sentinels.
 package controller

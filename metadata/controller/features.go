@@ -50,7 +50,7 @@ func (c *Controller) raiseMetadataLevel(level, transactionVersion cluster.Featur
 	purpose := "transactions; releases without them"
 	switch level {
 	case image.AttachLevel:
-		purpose = "attached topics; releases without them"
+		purpose = "attached and protected topics; releases without them"
 	case image.RepairLevel:
 		purpose = "mirrors and repairs of objects; releases without them"
 	case image.BucketLevel:

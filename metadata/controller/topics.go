@@ -104,6 +104,9 @@ func (c *Controller) createTopic(
 	if out.Err = c.checkTopicConfigs(nt.Configs, layers, false); out.Err != nil {
 		return nil
 	}
+	if out.Err = c.checkProtectionSupported(nt.Configs); out.Err != nil {
+		return nil
+	}
 	if out.Err = checkTieringAvailable(nt.NoTier, layers, false); out.Err != nil {
 		return nil
 	}
@@ -114,6 +117,11 @@ func (c *Controller) createTopic(
 	}
 	if hasBucketWritePath(nt.Configs) {
 		if out.Err = c.checkMayUseBucket(nt.Name, internal, nt.NoTier); out.Err != nil {
+			return nil
+		}
+	}
+	if !internal {
+		if out.Err = c.checkTopicPolicy(nt); out.Err != nil {
 			return nil
 		}
 	}
@@ -223,6 +231,8 @@ func (c *Controller) deleteTopics(r request.DeleteTopics) (request.Result, error
 			result.Errs[n] = request.Refuse(request.ErrTopicDeletionDisabled, "Topic deletion is disabled.")
 		case isSchemasTopic(t):
 			result.Errs[n] = request.Refuse(request.ErrInvalidTopicName, "%s holds the schema registry, and cannot be deleted.", t.Name)
+		case t.Protected():
+			result.Errs[n] = protectedDeletionError(ref)
 		case t.Hold != cluster.NoHold && !t.IsAttached():
 			result.Errs[n] = request.Refuse(request.ErrInvalidRequest, "Topic %s was recovered, and cannot be deleted before `strandline tier resume`.", t.Name)
 		case seen[t.ID] > 1 && ref.Name != "":
@@ -305,6 +315,11 @@ func (c *Controller) addPartitions(mp request.MorePartitions, load *replicaLoad)
 	if mp.Total < have {
 		return nil, request.Refuse(request.ErrInvalidPartitions,
 			"The topic %s currently has %d partition(s); %d would not be an increase.", t.Name, have, mp.Total)
+	}
+	if !t.Internal && !t.ReadOnly() { // only its source adds partitions to a read-only topic
+		if err := c.topicPolicy().CheckPartitions(t.Name, mp.Total); err != nil {
+			return nil, wrapConfigError(request.ErrPolicyViolation, err)
+		}
 	}
 	additional := int(mp.Total - have)
 	replication := len(t.Partitions[0].Replicas) - len(t.Partitions[0].Removing)

@@ -69,7 +69,7 @@ func (r *Reporter) PartitionHealth(img *image.Image) report.Cluster {
 			row := report.Partition{
 				Topic: t.Name, Partition: int32(i), Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, Replicas: p.Replicas,
 				ISR: append([]cluster.BrokerID{}, p.ISR...), MinISR: int(p.MinISR), Adding: p.Adding, Removing: p.Removing,
-				Recovering: t.Hold == cluster.HoldOffline, Attaching: t.Hold == cluster.HoldOffline && t.IsAttached(),
+				Recovering: t.Hold == cluster.HoldOffline, Attaching: t.Hold == cluster.HoldOffline && t.IsAttached(), Protected: t.Protected(),
 			}
 			if row.MinISR == 0 { // metadata of format level 1 does not record a partition's minimum ISR
 				row.MinISR = settings().MinISR(factor)

@@ -184,7 +184,7 @@ func (r *Reporter) Topic(ctx context.Context, q Query) (report.Topic, error) {
 		return report.Topic{}, fmt.Errorf("%w in the request; add ?topic=NAME", ErrNoTopic)
 	}
 	answers, unanswered := topicCall.gather(ctx, r, q)
-	status := report.Topic{Topic: t.Name, ID: t.ID.String(), Tiered: r.topicConfig(t).Tiered, Mirror: t.Mirror(), Unanswered: unanswered}
+	status := report.Topic{Topic: t.Name, ID: t.ID.String(), Tiered: r.topicConfig(t).Tiered, Mirror: t.Mirror(), Protected: t.Protected(), Unanswered: unanswered}
 	if q.showsConfigs(t) {
 		status.Retention, status.Overrides = r.retentionConfigs(t), r.topicConfigOverrides(t)
 	}

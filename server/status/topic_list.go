@@ -24,6 +24,7 @@ func (r *Reporter) traits(_ context.Context, q Query) (map[string]report.TopicTr
 		}
 		if seesCluster || q.showsConfigs(t) {
 			traits.Mirror = t.Mirror()
+			traits.Protected = t.Protected()
 			traits.Attached, traits.AsOfMs = t.AttachMode(), t.AttachedAsOfMs()
 		}
 		all[t.Name] = traits

@@ -99,12 +99,14 @@ func (r *Recovery) checkpointIsLost() bool {
 	return r.behind && !r.logsPredateRepair && (!r.checkpointIsNewer() || highestMetadataIndexInLogDirs(r.saved, r.survey) > r.saved.Index)
 }
 
-// retentionLimits summarizes a topic's retention time and size, its minimum compaction lag, and whether remote data is kept.
+// retentionLimits summarizes a topic's retention time and size, its minimum compaction lag, whether remote data is kept,
+// and whether it is protected.
 type retentionLimits struct {
 	age         time.Duration
 	bytes       int64
 	uncompacted time.Duration
 	remote      bool
+	protected   bool
 }
 
 var keepEverything = retentionLimits{age: config.Forever, bytes: config.Unlimited, uncompacted: config.Forever, remote: true}
@@ -122,6 +124,7 @@ func retentionLimitsOf(c config.Topic) retentionLimits {
 		k.uncompacted = c.MinCompactionLag
 	}
 	k.remote = c.Tiered || !c.TierDeleteAllowed
+	k.protected = c.Protected
 	return k
 }
 
@@ -173,6 +176,9 @@ func (r *Recovery) raiseRetentionToAtLeast(t *checkpointTopic, want retentionLim
 	}
 	if want.remote && !have.remote {
 		set("remote.log.delete.on.disable", "false")
+	}
+	if want.protected && !have.protected {
+		set(config.ProtectionKey, "true")
 	}
 }
 

@@ -96,6 +96,7 @@ func newPlan(v *storeScan, r Request, b config.Broker, store string) *planner {
 		p.planTopic(t)
 	}
 	p.planMirrorTopics()
+	p.planProtectedTopics()
 	p.checkReplicaLimits()
 	p.warnOfConfigDifferences()
 	p.planOffsets()

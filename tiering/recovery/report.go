@@ -136,6 +136,8 @@ type PlanTopic struct {
 	Differences []ConfigDifference `json:"differences,omitempty"`
 	// Mirror is the name of the mirror if the topic returns as a read-only mirror topic.
 	Mirror string `json:"mirror,omitempty"`
+	// Protected says that the topic has deletion.protection=true.
+	Protected bool `json:"protected,omitempty"`
 }
 
 // PlanPartition gives a partition's remote offset range after the recovery, and the number and size of the restored objects.

@@ -157,10 +157,13 @@ func (p *planner) topicLosingRecordsUnder(addedBrokerConfigs map[string]string) 
 	after := mergeConfigs(p.defaults, addedBrokerConfigs)
 	for t := range p.img.Topics() {
 		l := config.Layers{Topic: t.Configs, Cluster: p.defaults, Static: p.static, TieredByDefault: t.TieredByDefault}
-		before := retentionLimitsOf(config.EffectiveTopic(l))
-		l.Cluster = after
-		if !t.Internal && retentionLimitsOf(config.EffectiveTopic(l)).lessThan(before) {
+		next := l
+		next.Cluster = after
+		if !t.Internal && retentionLimitsOf(config.EffectiveTopic(next)).lessThan(retentionLimitsOf(config.EffectiveTopic(l))) {
 			return t.Name
+		}
+		if t.Protected() && config.EffectiveRetention(l).ProtectionViolation(config.EffectiveRetention(next)) != "" {
+			return t.Name // the controller would refuse all saved configs for it
 		}
 	}
 	return ""

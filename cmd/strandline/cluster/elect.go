@@ -49,6 +49,7 @@ type election struct {
 	LostFrom  cluster.Offset      `json:"lostFrom"`
 	HoleAt    *cluster.Offset     `json:"holeAt,omitempty"`
 	Elected   bool                `json:"elected"`
+	Protected bool                `json:"protected,omitempty"`
 
 	nominee api.LeaderCandidate
 }
@@ -129,7 +130,7 @@ func chooseLeader(p report.Partition, abandonedBrokers []int32) (election, error
 		}
 	}
 	return election{
-		Topic: p.Topic, Partition: p.Partition, Leader: best.Broker, LastEpoch: best.LastEpoch, EndOffset: best.EndOffset, HoleAt: best.HoleAt,
+		Topic: p.Topic, Partition: p.Partition, Leader: best.Broker, LastEpoch: best.LastEpoch, EndOffset: best.EndOffset, HoleAt: best.HoleAt, Protected: p.Protected,
 		LostFrom: max(best.EndOffset, p.RemoteEndOffset), nominee: api.LeaderCandidate{Leader: best.Broker, BrokerEpoch: best.BrokerEpoch, LeaderEpoch: p.LeaderEpoch},
 	}, nil
 }
@@ -183,8 +184,12 @@ func (f *electFlags) print(elections []election) error {
 		verb, lost = "would elect", "would be lost"
 	}
 	for _, e := range elections {
+		notes := lostSegmentNote(e.HoleAt)
+		if e.Protected {
+			notes += "; topic " + e.Topic + " is protected, but deletion.protection does not stop an election"
+		}
 		_, err := fmt.Fprintf(output.Stdout, "%s-%d: %s broker %d (last epoch %s, end offset %d); any records from offset %d on %s%s\n",
-			e.Topic, e.Partition, verb, e.Leader, output.IntUnlessNegative(int64(e.LastEpoch)), e.EndOffset, e.LostFrom, lost, lostSegmentNote(e.HoleAt))
+			e.Topic, e.Partition, verb, e.Leader, output.IntUnlessNegative(int64(e.LastEpoch)), e.EndOffset, e.LostFrom, lost, notes)
 		if err != nil {
 			return err
 		}

@@ -139,8 +139,8 @@ func forgetNode(ctx context.Context, c *client.Flags, nodeID string, force bool)
 		return refuse("node %d is a voter; first hand its vote to another node with `%s`, or drop the vote with `%s`",
 			m.ID, c.Command("cluster drain "+nodeID), c.Command("cluster remove-voter "+nodeID))
 	case m.Replicas > 0 && !force:
-		return refuse("node %d still has %s; start a new machine under its node.id, or move them with `%s`. With --force their partitions stay a replica short",
-			m.ID, output.Pluralize(int64(m.Replicas), "replica"), c.Command("cluster drain "+nodeID))
+		return refuse("node %d still has %s; start a new machine under its node.id, or move them with `%s`. With --force their partitions stay a replica short%s",
+			m.ID, output.Pluralize(int64(m.Replicas), "replica"), c.Command("cluster drain "+nodeID), m.protectedTopicsNote())
 	}
 	return c.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {
 		resp, err := (&kmsg.UnregisterBrokerRequest{BrokerID: int32(m.ID)}).RequestWith(ctx, conn)
@@ -150,6 +150,20 @@ func forgetNode(ctx context.Context, c *client.Flags, nodeID string, force bool)
 		if err != nil {
 			return err
 		}
-		return c.Print(map[string]any{"node": m.ID, "forgotten": true}, fmt.Sprintf("forgot node %d", m.ID))
+		return c.Print(map[string]any{"node": m.ID, "forgotten": true}, fmt.Sprintf("forgot node %d%s", m.ID, m.protectedTopicsNote()))
 	})
+}
+
+// protectedTopicsNote returns a message suffix that names the protected topics with a replica on a stopped node, or "".
+func (m member) protectedTopicsNote() string {
+	var names []string
+	for _, p := range m.status.Partitions {
+		if p.Protected && slices.Contains(p.Replicas, m.ID) {
+			names = append(names, p.Topic)
+		}
+	}
+	if len(names) == 0 {
+		return ""
+	}
+	return "; protected topics with a replica there: " + strings.Join(slices.Compact(names), ", ")
 }

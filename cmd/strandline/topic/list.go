@@ -13,6 +13,7 @@ import (
 	"strandline/admin/client"
 	"strandline/admin/output"
 	"strandline/admin/progress"
+	"strandline/admin/report"
 	ops "strandline/admin/topic"
 	"strandline/admin/usage"
 )
@@ -51,7 +52,7 @@ func (f *topicFlags) list(ctx context.Context) error {
 		return err
 	}
 	slices.SortStableFunc(l.Topics, SortOrders[f.sort])
-	err = f.printList(l.Topics)
+	err = f.printList(f.listRows(ctx, l.Topics))
 	f.WarnIfIncomplete(l.Unanswered)
 	if l.LocalErr != nil {
 		f.Notef("warning: local sizes are unknown: %s", client.ExplainError(l.LocalErr))
@@ -75,7 +76,26 @@ func (f *topicFlags) measureTraffic(ctx context.Context, l *ops.Listing) error {
 	return err
 }
 
-func (f *topicFlags) printList(rows []ops.Summary) error {
+// listRow is one topic of the list.
+type listRow struct {
+	ops.Summary
+	Protected bool `json:"protected,omitempty"`
+}
+
+// listRows marks the protected topics, unless only names are printed.
+func (f *topicFlags) listRows(ctx context.Context, topics []ops.Summary) []listRow {
+	var traits map[string]report.TopicTraits
+	if !f.namesOnly {
+		traits, _ = ops.FetchTraits(ctx, f.Flags, "") // an older broker has none, and no protected topic
+	}
+	var rows []listRow
+	for _, t := range topics {
+		rows = append(rows, listRow{t, traits[t.Topic].Protected})
+	}
+	return rows
+}
+
+func (f *topicFlags) printList(rows []listRow) error {
 	if f.JSON() {
 		return output.PrintJSON(rows)
 	}
@@ -100,7 +120,11 @@ func (f *topicFlags) printList(rows []ops.Summary) error {
 			fmt.Fprintln(w, t.Topic)
 			continue
 		}
-		fmt.Fprintf(w, "%s\t%d\t%s\t%s%s\n", t.Topic, t.Partitions, size(t.LocalBytes), size(t.RemoteBytes), rates(size(t.In), size(t.Out)))
+		rest := rates(size(t.In), size(t.Out))
+		if t.Protected {
+			rest += "\tprotected"
+		}
+		fmt.Fprintf(w, "%s\t%d\t%s\t%s%s\n", t.Topic, t.Partitions, size(t.LocalBytes), size(t.RemoteBytes), rest)
 	}
 	return w.Flush()
 }

@@ -40,7 +40,7 @@ var configSections = []struct {
 	takes func(configRow) bool
 }{
 	{"Set on this topic", func(c configRow) bool { return c.Own }},
-	{"Retention", configKeyMatcher("retention.ms", "retention.bytes")},
+	{"Retention", configKeyMatcher("retention.ms", "retention.bytes", config.ProtectionKey)},
 	{"Compaction", configKeyMatcher("cleanup.policy", "delete.retention.ms", "min.compaction.lag.ms", "max.compaction.lag.ms", "min.cleanable.dirty.ratio")},
 	{"Tier", func(c configRow) bool {
 		return strings.HasPrefix(c.Key, "remote.") || strings.HasPrefix(c.Key, "local.") || c.Key == "write.path"

@@ -35,6 +35,9 @@ func (t listRow) Marks() (marks []string) {
 	if t.Internal {
 		marks = append(marks, "internal")
 	}
+	if t.Protected {
+		marks = append(marks, "protected")
+	}
 	if t.Compacted {
 		marks = append(marks, "compacted")
 	}

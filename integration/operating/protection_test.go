@@ -1,0 +1,69 @@
+package operating
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"strandline/integration/kit"
+)
+
+// TestDeletionProtection tries each way to discard a protected topic's records, after the loss of the controller.
+func TestDeletionProtection(t *testing.T) {
+	t.Parallel()
+	c := kit.StartCluster(t, 3, nil)
+	c.CreateTopic("ledger", 1, 3, "deletion.protection=true", "retention.ms=-1")
+	c.AwaitInSync("ledger")
+	c.Write("ledger", 0, "before")
+	lost := c.Controller()
+	c.Node(lost).Kill()
+	c.Controller()
+	c.Write("ledger", 0, "after")
+	node := c.Node(lost%3 + 1)
+	admin, ctx := kadm.NewClient(c.Client()), t.Context()
+
+	kit.Eventually(t, kit.ClusterTimeout, "DeleteRecords is refused", func() bool {
+		answers, _ := admin.DeleteRecords(ctx, kadm.OffsetsList{{Topic: "ledger", At: -1}}.Offsets())
+		answer, _ := answers.Lookup("ledger", 0)
+		return errors.Is(answer.Err, kerr.PolicyViolation)
+	})
+	kit.Eventually(t, kit.ClusterTimeout, "an old AlterConfigs without the key is accepted", func() bool {
+		answers, err := admin.AlterTopicConfigsState(ctx, []kadm.AlterConfig{{Name: "retention.ms", Value: new("-1")}}, "ledger")
+		return err == nil && answers[0].Err == nil
+	})
+	kit.Eventually(t, kit.ClusterTimeout, "a lower default is refused", func() bool {
+		answers, err := admin.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Name: "log.retention.bytes", Value: new("1")}})
+		return err == nil && strings.Contains(answers[0].ErrMessage, "would lose records: ledger.")
+	})
+	for _, command := range []string{
+		"topic delete ledger", "topic trim ledger --before end --execute", "topic alter ledger --delete-config retention.ms",
+		"topic alter ledger --config deletion.protection=false --config segment.ms=60000",
+	} {
+		_, stderr, code := node.CLI("", strings.Fields(command)...)
+		require.NotZero(t, code, command)
+		require.Contains(t, stderr, "`strandline topic alter ledger --config deletion.protection=false`", command)
+	}
+	require.Equal(t, []string{"before", "after"}, c.Read("ledger", 0, 2))
+	require.Equal(t, 7, node.Feature("strandline.version"))
+
+	succeed := func(command string) string {
+		out, stderr, code := node.CLI("", strings.Fields(command)...)
+		require.Zero(t, code, stderr)
+		return out
+	}
+	require.Regexp(t, `protected +true; set cleanup.policy, retention.bytes on the topic`, succeed("topic describe ledger"))
+	require.Regexp(t, `ledger .* protected`, succeed("topic list --long"))
+	_, page := node.Get("/console/topic/delete?name=ledger")
+	require.Contains(t, page, `id="protected"`)
+	require.NotContains(t, page, "to confirm")
+
+	succeed("topic alter ledger --config deletion.protection=false")
+	kit.Eventually(t, kit.ClusterTimeout, "the audit log has the lifting", func() bool {
+		return strings.Contains(c.Node(1).Log()+c.Node(2).Log()+c.Node(3).Log(), "topic ledger, deletion.protection=false")
+	})
+	succeed("topic delete ledger")
+}

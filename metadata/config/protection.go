@@ -1,0 +1,100 @@
+package config
+
+import (
+	"strings"
+	"time"
+)
+
+// ProtectionKey is the topic key that makes the cluster refuse requests which discard the topic's records. It has no broker
+// synonym, so no default can lift it.
+const ProtectionKey = "deletion.protection"
+
+// IsProtected reports whether a topic's overrides switch ProtectionKey on.
+func IsProtected(overrides map[string]string) bool {
+	return Layers{Topic: overrides}.bool(ProtectionKey)
+}
+
+// RetentionKeys are the topic keys with a broker default that decide which records a topic keeps.
+var RetentionKeys = []string{"cleanup.policy", "retention.ms", "retention.bytes", "min.compaction.lag.ms", "delete.retention.ms"}
+
+// Retention holds the effective settings that decide which records a topic keeps. It lacks local retention, which removes only
+// copies of uploaded records, and the settings that say how promptly obsolete records go.
+type Retention struct {
+	policy               CleanupPolicy
+	age                  time.Duration
+	bytes                int64
+	uncompacted          time.Duration
+	tombstones           time.Duration
+	compacts             bool // false if a tiered topic only inherits the policy
+	tiered, tierDeletion bool
+}
+
+// EffectiveRetention is the part of EffectiveTopic that decides which records a topic keeps.
+func EffectiveRetention(l Layers) Retention {
+	r := Retention{
+		policy: cleanupPolicyOf(l), age: l.ms("retention.ms"), bytes: sizeOrUnlimited(l.int("retention.bytes")),
+		uncompacted: l.ms("min.compaction.lag.ms"), tombstones: l.ms("delete.retention.ms"),
+		tiered: l.bool("remote.storage.enable"), tierDeletion: l.bool("remote.log.delete.on.disable"),
+	}
+	r.compacts = r.policy.Compact() && (!r.tiered || l.topicSetsCompact())
+	return r
+}
+
+// Losses returns a sentence for each way in which after discards records that r keeps.
+func (r Retention) Losses(after Retention) (losses []string) {
+	if !r.policy.Delete() {
+		r.age, r.bytes = Forever, Unlimited
+	}
+	add := func(happens bool, sentence string) {
+		if happens {
+			losses = append(losses, sentence)
+		}
+	}
+	add(after.policy.Delete() && after.age < r.age, "Retention gets shorter: records older than retention.ms are deleted.")
+	add(after.policy.Delete() && after.bytes < r.bytes, "Retention gets smaller: the oldest records beyond retention.bytes are deleted.")
+	add(after.compacts && !r.compacts, "Compaction starts: it keeps only the last record of each key.")
+	add(after.compacts && after.uncompacted < r.uncompacted, "Compaction removes the older records of a key sooner.")
+	add(after.compacts && after.tombstones < r.tombstones, "Compaction removes tombstones sooner.")
+	add(r.tiered && !after.tiered, "The tier is turned off: records that are only in the bucket are deleted.")
+	return losses
+}
+
+// ProtectionViolation says why a protected topic may not change from r to after, or returns "". Beyond Losses, it covers two
+// changes whose harm depends on more than these settings.
+func (r Retention) ProtectionViolation(after Retention) string {
+	switch losses := r.Losses(after); {
+	case len(losses) > 0:
+		return strings.Join(losses, " ")
+	case after.policy&^r.policy != 0:
+		return "The new cleanup.policy can remove records that the present one keeps."
+	case !after.tiered && after.tierDeletion && !r.tierDeletion:
+		return "remote.log.delete.on.disable deletes any records that an earlier tier has left only in the bucket."
+	}
+	return ""
+}
+
+// retentionEntryPrefix begins the entries of SharedDefaults that hold a broker's static defaults for RetentionKeys. They are not
+// config keys, since each broker applies its own values.
+const retentionEntryPrefix = "own:"
+
+// addRetentionEntries adds the static defaults for RetentionKeys to shared.
+func (b *Broker) addRetentionEntries(shared map[string]string) {
+	for _, key := range RetentionKeys {
+		for _, name := range topicTable.byName[key].Synonyms {
+			if value, set := b.Static[name]; set {
+				shared[retentionEntryPrefix+name] = value
+			}
+		}
+	}
+}
+
+// StaticRetentionDefaults returns the static defaults for RetentionKeys of the broker that registered these SharedDefaults.
+func StaticRetentionDefaults(shared map[string]string) map[string]string {
+	static := map[string]string{}
+	for entry, value := range shared {
+		if name, ok := strings.CutPrefix(entry, retentionEntryPrefix); ok {
+			static[name] = value
+		}
+	}
+	return static
+}
