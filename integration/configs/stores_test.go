@@ -78,9 +78,16 @@ var bucketRows = map[string]func(t *testing.T, m *kit.MinIO){
 		})
 	},
 	"remote.store.storage.class": func(t *testing.T, m *kit.MinIO) {
-		store(t, m, map[string]string{"remote.store.storage.class": "STANDARD"}).saw(t, "the class", func(r *http.Request) bool {
-			return isSegmentPut(r) && r.Header.Get("X-Amz-Storage-Class") == "STANDARD"
-		})
+		const class = "REDUCED_REDUNDANCY" // MinIO knows no colder one
+		s := store(t, m, map[string]string{"remote.store.storage.class": class, "remote.manifest.interval.ms": "100"})
+		for _, kind := range []string{".seg", "/owner/0", "/owner/broker-", "/manifest-"} {
+			s.saw(t, "a write of "+kind, func(r *http.Request) bool { return r.Method == http.MethodPut && strings.Contains(r.URL.Path, kind) })
+		}
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		for _, r := range s.requests {
+			require.Equal(t, isSegmentPut(r), r.Header.Get("X-Amz-Storage-Class") == class, "%s %s", r.Method, r.URL)
+		}
 	},
 }
 

@@ -79,7 +79,7 @@ func (f *folderCatalog) listVersionsAndRepairHintFile(ctx context.Context) ([]me
 			_ = f.files.Delete(ctx, f.root+"/metadata/.version-hint.text.crc")
 		}
 		if err == nil || errors.Is(err, objstore.ErrNotFound) || errors.Is(err, objstore.ErrTooLarge) {
-			_, err = f.files.Put(ctx, key, objstore.NewBytesBody([]byte(want)), objstore.PutOptions{ContentType: "text/plain", DefaultClass: true})
+			_, err = f.files.Put(ctx, key, objstore.NewBytesBody([]byte(want)), objstore.PutOptions{ContentType: "text/plain"})
 		}
 		wrote = want
 		if err != nil {
@@ -135,7 +135,7 @@ func (f *folderCatalog) probeConditionalWrites(ctx context.Context) error {
 	}
 	if !f.probed {
 		key := f.root + "/metadata/probe-" + uuid.NewString() + ".json"
-		if _, err := guard.Put(ctx, key, objstore.NewBytesBody([]byte("{}")), objstore.PutOptions{DefaultClass: true}); err != nil {
+		if _, err := guard.Put(ctx, key, objstore.NewBytesBody([]byte("{}")), objstore.PutOptions{}); err != nil {
 			return err
 		}
 		err := guard.InspectWith(ctx, key)
@@ -175,7 +175,7 @@ func (f *folderCatalog) put(ctx context.Context, version int64, meta table.Metad
 		return err
 	}
 	key := fmt.Sprintf("%s/metadata/v%d.metadata.json", f.root, version)
-	_, err = f.files.Put(ctx, key, objstore.NewBytesBody(text), objstore.PutOptions{IfAbsent: true, ContentType: "application/json", DefaultClass: true})
+	_, err = f.files.Put(ctx, key, objstore.NewBytesBody(text), objstore.PutOptions{IfAbsent: true, ContentType: "application/json"})
 	if errors.Is(err, objstore.ErrExists) {
 		return ErrConflict
 	}

@@ -241,7 +241,7 @@ func (a *Archiver) upload(ctx context.Context, r Replica, f *uploadAttempt) erro
 	ctx, cancel := context.WithDeadline(ctx, f.in.cancelAt)
 	defer cancel()
 	options := object.PutOptions()
-	options.DefaultClass = compacted
+	options.ConfiguredClass = !compacted
 	if err := upload.Put(ctx, a.cfg.Store, f.in.span.Key, object, options, f.deadline); err != nil {
 		if ctx.Err() == nil {
 			a.health.putFailed(err)

@@ -332,7 +332,7 @@ func (k *Writer) writeIfChanged(ctx context.Context, layout manifest.Layout, id 
 		k.cfg.Logger.Warn("the store has later metadata or group offsets than this cluster, as after a restore; that object is kept", "key", last.Key(layout))
 	}
 	_, err = k.cfg.Store.Put(ctx, name.Key(layout), objstore.NewBytesBody(data), objstore.PutOptions{
-		IfAbsent: true, CRC32C: objstore.CRC32C(data), HasCRC: true, DefaultClass: true,
+		IfAbsent: true, CRC32C: objstore.CRC32C(data), HasCRC: true,
 	})
 	if err != nil {
 		return err

@@ -122,7 +122,7 @@ func (s *Store) putOnce(ctx context.Context, body objstore.Body) (bundle.ID, err
 	if s.spreads() {
 		id.Minute = withPrefix(id.Minute, id.Number)
 	}
-	_, err := s.cfg.Store.Put(ctx, keyOf(s.cfg.Store.Location(), id), body, objstore.PutOptions{DefaultClass: true})
+	_, err := s.cfg.Store.Put(ctx, keyOf(s.cfg.Store.Location(), id), body, objstore.PutOptions{})
 	s.recordUse(id)
 	s.cfg.Metrics.count(objstore.VerbPut, 1, body.Size(), err)
 	return id, err

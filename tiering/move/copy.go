@@ -104,6 +104,7 @@ func (p *Plan) copyObject(ctx context.Context, name string) (copied bool, err er
 			return false, err
 		}
 		options.CRC32C, options.ContentType = x.Summary().CRC32C, segmentobject.ContentType
+		options.ConfiguredClass = !showsCompaction(x)
 	} else {
 		data, err := p.readVerified(ctx, from, size+claimBytesMax) // a renewed claim may have grown
 		if err != nil {
@@ -134,6 +135,12 @@ func (p *Plan) copyObject(ctx context.Context, name string) (copied bool, err er
 		err = errors.Join(fmt.Errorf("reading %q back from %s: %w", to, p.to.Location(), objstore.ErrChecksum), p.to.Delete(ctx, to))
 	}
 	return true, err
+}
+
+// showsCompaction reports whether an object is known to belong to a compacted topic. Such an object may soon be replaced,
+// so its copy keeps out of the configured storage class, as its upload did.
+func showsCompaction(x *segmentobject.Index) bool {
+	return x.HasKeyBlock() || x.Footer().Rewritten || x.Footer().Imported
 }
 
 // readVerified returns a small object of the source, checked against the store's checksum or a second read.

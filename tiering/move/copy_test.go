@@ -6,6 +6,7 @@ import (
 	"iter"
 	"os"
 	"path/filepath"
+	"sync"
 	"testing"
 	"time"
 
@@ -57,14 +58,18 @@ func newFixture(t *testing.T) *fixture {
 	return f
 }
 
-func (f *fixture) upload(t *testing.T, base cluster.Offset, at time.Time) manifest.Segment {
+func (f *fixture) upload(t *testing.T, base cluster.Offset, at time.Time, changes ...func(*segmentobject.Source)) manifest.Segment {
 	view, err := f.replica.OpenSealed(base)
 	require.NoError(t, err)
 	defer view.Release()
 	s := manifest.Segment{ID: cluster.NewSegmentID(), Base: view.Base, End: view.Next}
-	object, err := segmentobject.Build(t.Context(), segmentobject.Source{
+	source := segmentobject.Source{
 		TopicName: "t", Topic: f.tp.Topic, Segment: s.ID, Base: s.Base, End: s.End, Batches: view.Handle.File(), Bytes: view.Bytes, Created: at,
-	})
+	}
+	for _, change := range changes {
+		change(&source)
+	}
+	object, err := segmentobject.Build(t.Context(), source)
 	require.NoError(t, err)
 	s.Key, s.Object = f.from.writer().Layout.SegmentKey(f.tp, s.Base, s.ID), object.Summary()
 	_, err = f.from.Put(t.Context(), s.Key, object, object.PutOptions())
@@ -139,6 +144,41 @@ func TestCopyContinuesAfterEachFailure(t *testing.T) {
 		require.GreaterOrEqual(t, second.Present, first.Copied)
 		f.requireCopy(t, 3)
 	}
+}
+
+// classRecorder notes the objects that are written in the configured storage class.
+type classRecorder struct {
+	bucket
+	mu   sync.Mutex
+	keys []string
+}
+
+func (r *classRecorder) Put(ctx context.Context, key string, body objstore.Body, o objstore.PutOptions) (objstore.Info, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if o.ConfiguredClass {
+		r.keys = append(r.keys, key)
+	}
+	return r.bucket.Put(ctx, key, body, o)
+}
+
+func TestOnlySegmentsThatStayAreCopiedIntoTheConfiguredClass(t *testing.T) {
+	f := newFixture(t)
+	imported := f.upload(t, f.replica.AddSegment(3, 100).Base, time.UnixMilli(1), func(s *segmentobject.Source) { s.Imported = true })
+	target := &classRecorder{bucket: f.to}
+	p, err := Prepare(t.Context(), f.from, target, time.Minute)
+	require.NoError(t, err)
+	_, err = p.Copy(t.Context(), func(int64) {})
+	require.NoError(t, err)
+
+	layout := f.to.writer().Layout
+	_, err = f.to.Head(t.Context(), layout.Relocate(imported.Key))
+	require.NoError(t, err)
+	var want []string
+	for _, s := range f.segments {
+		want = append(want, layout.Relocate(s.Key))
+	}
+	require.ElementsMatch(t, want, target.keys)
 }
 
 func TestSecondCopyRepairsAndRemovesExpiredSegments(t *testing.T) {

@@ -51,9 +51,9 @@ type PutOptions struct {
 	HasCRC bool
 	// ContentType is the MIME type; empty: application/octet-stream.
 	ContentType string
-	// DefaultClass uses the bucket's default storage class instead of remote.store.storage.class. It suits objects that may soon
-	// be replaced, because cold classes charge for a minimum storage duration.
-	DefaultClass bool
+	// ConfiguredClass asks for remote.store.storage.class instead of the bucket's default class. It suits only segments that stay
+	// until retention ends, because cold classes bill a minimum size and a minimum lifetime.
+	ConfiguredClass bool
 }
 
 // Info describes an object.

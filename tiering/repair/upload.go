@@ -135,7 +135,7 @@ func (r *Repairer) uploadAndSwap(p *partition.Partition, old catalog.Segment, ob
 	ctx, cancel := context.WithDeadline(r.ctx, in.cancelAt)
 	defer cancel()
 	options := object.PutOptions()
-	options.DefaultClass = p.Settings().TierCompacted
+	options.ConfiguredClass = !p.Settings().TierCompacted
 	err := upload.Put(ctx, r.cfg.Store, span.Key, object, options, allowed)
 	t.timeout.Failed(err)
 	if err == nil {

@@ -222,7 +222,7 @@ const ContentType = "application/vnd.strandline.segment"
 func (o *Object) PutOptions() objstore.PutOptions {
 	return objstore.PutOptions{
 		IfAbsent: true, CRC32C: o.sum.CRC32C, HasCRC: true, ContentType: ContentType,
-		DefaultClass: o.src.Rewritten,
+		ConfiguredClass: !o.src.Rewritten,
 	}
 }
 

@@ -38,6 +38,7 @@ func (c *checker) put(ctx context.Context, key string, content []byte, ifAbsent 
 		c.writtenKeys = append(c.writtenKeys, key)
 	}
 	options := objstore.PutOptions{IfAbsent: ifAbsent, CRC32C: objstore.CRC32C(content), HasCRC: true}
+	options.ConfiguredClass = key == c.largeKey() // the large object stands for a segment, and the others for claims and manifests
 	_, err := c.Store.Put(ctx, key, objstore.NewBytesBody(content), options)
 	return err
 }

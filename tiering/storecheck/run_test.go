@@ -78,6 +78,22 @@ func TestWrongAnswersFail(t *testing.T) {
 	})
 }
 
+// classRefusingStore does not know the configured storage class.
+type classRefusingStore struct{ objstore.Store }
+
+func (s classRefusingStore) Put(ctx context.Context, key string, body objstore.Body, o objstore.PutOptions) (objstore.Info, error) {
+	if o.ConfiguredClass {
+		return objstore.Info{}, &objstore.Error{Op: objstore.VerbPut, Class: objstore.ErrInvalid}
+	}
+	return s.Store.Put(ctx, key, body, o)
+}
+
+func TestAWrongStorageClassFailsTheLargeUpload(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		require.Equal(t, []string{"large upload"}, failedChecks(t.Context(), classRefusingStore{mem.New()}))
+	})
+}
+
 func TestInterruptedRunReportsLatencyAndDeletesItsObjects(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := faultstore.New(mem.New(), 1)

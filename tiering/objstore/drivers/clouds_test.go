@@ -98,7 +98,8 @@ func TestOnAzurite(t *testing.T) {
 		wrongKey, wrongClass := e.Config, e.Config
 		wrongKey.SecretAccessKey, wrongClass.StorageClass = "a2V5", "STANDARD_IA"
 		require.ErrorContains(t, putBytes(t, openAzure(t, wrongKey), "refused", []byte("a")), "remote.store.secret.access.key")
-		require.ErrorContains(t, putBytes(t, openAzure(t, wrongClass), "refused", []byte("a")), "remote.store.storage.class")
+		_, err := openAzure(t, wrongClass).Put(t.Context(), "refused", objstore.NewBytesBody([]byte("a")), objstore.PutOptions{ConfiguredClass: true})
+		require.ErrorContains(t, err, "remote.store.storage.class")
 	})
 }
 

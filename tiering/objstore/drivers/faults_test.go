@@ -304,13 +304,13 @@ func wrongSettings(t *testing.T, m *objstoretest.Server, d driver, q quirks) {
 	}
 	cfg := good
 	cfg.StorageClass = "NO_SUCH_CLASS"
-	_, err := d.open(t, cfg).Put(t.Context(), "k", objstore.NewBytesBody(nil), objstore.PutOptions{})
+	_, err := d.open(t, cfg).Put(t.Context(), "k", objstore.NewBytesBody(nil), objstore.PutOptions{ConfiguredClass: true})
 	if q.checksStorageClass {
 		require.Contains(t, objstore.Remedy(err), "remote.store.storage.class")
 	}
-	_, err = d.open(t, cfg).Put(t.Context(), "k", objstore.NewBytesBody(nil), objstore.PutOptions{DefaultClass: true})
+	_, err = d.open(t, cfg).Put(t.Context(), "k", objstore.NewBytesBody(nil), objstore.PutOptions{})
 	require.NoError(t, err, "the class is not sent")
 	cfg.StorageClass = "REDUCED_REDUNDANCY"
-	_, err = d.open(t, cfg).Put(t.Context(), "k", objstore.NewBytesBody(nil), objstore.PutOptions{})
+	_, err = d.open(t, cfg).Put(t.Context(), "k", objstore.NewBytesBody(nil), objstore.PutOptions{ConfiguredClass: true})
 	require.NoError(t, err)
 }

@@ -115,7 +115,7 @@ func (s *Session) Close() error {
 
 // StorageClass returns the storage class for an upload, or "" to use the bucket's default class.
 func (s *Session) StorageClass(o objstore.PutOptions) string {
-	if o.DefaultClass {
+	if !o.ConfiguredClass {
 		return ""
 	}
 	return s.Config.StorageClass
