@@ -132,6 +132,20 @@ func TestAWSSmallest(t *testing.T) {
 		"Rules[?ID=='tables'].[Filter.Prefix,AbortIncompleteMultipartUpload.DaysAfterInitiation,NoncurrentVersionExpiration.NoncurrentDays,Expiration.Days]",
 		"s3api get-bucket-lifecycle-configuration --bucket "+lake))
 
+	// The rule for cold storage joins the bucket's other rules, and leaves without them.
+	rules := "s3api get-bucket-lifecycle-configuration --bucket " + lake
+	before := r.aws("Rules[].ID", rules)
+	assert.Empty(t, r.aws("Rules[].Transitions[]", rules))
+	r.edit("keep_deleted_objects_days = 7\ntables_prefix = \"lake/tables\"\ncold_after_days = 30")
+	assert.Equal(t, []string{"update aws_s3_bucket_lifecycle_configuration.tier"}, r.apply())
+	r.expectEmptyPlan()
+	assert.Equal(t, before+" cold", r.aws("Rules[].ID", rules))
+	assert.Equal(t, "tier/ 131072 30 GLACIER_IR", r.aws(
+		"Rules[?Transitions].[Filter.And.Prefix,Filter.And.ObjectSizeGreaterThan,Transitions[0].Days,Transitions[0].StorageClass]", rules))
+	r.edit("keep_deleted_objects_days = 7\ntables_prefix = \"lake/tables\"")
+	r.apply()
+	assert.Equal(t, before, r.aws("Rules[].ID", rules))
+
 	// A broker has its new volume before the old one's snapshot begins, which may take hours.
 	old := r.brokers()["1"]
 	out := r.run("apply", "-auto-approve", `-replace=module.strandline.aws_ebs_volume.data["1"]`)

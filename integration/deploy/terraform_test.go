@@ -138,7 +138,10 @@ func TestTerraformAWSInputs(t *testing.T) {
 	r.run("plan", `-var=client_cidrs=["10.0.0.0/8","172.16.0.0/12","192.168.0.0/16","100.64.0.0/10","192.168.1.1/32"]`)
 	r.run("plan", "-var=zones=[]", `-var=existing_vpc={id="vpc-1",subnet_ids=["subnet-1"],s3_endpoint_route_table_ids=["rtb-1"]}`)
 	r.run("plan", "-var=security_url=s3://keys/1", `-var=client_cidrs=["0.0.0.0/0","203.0.113.0/24"]`)
+	r.run("plan", "-var=cold_after_days=30")
 	for input, message := range map[string]string{
+		`cold_after_days=0`:                  "Leave it out",
+		`cold_after_days=1.5`:                "positive whole number",
 		`name=Orders`:                        "lower-case",
 		`tables_prefix=tier/tables`:          "belongs to the brokers",
 		`bucket_kms_key_arn=alias/tier`:      "not an alias",

@@ -55,7 +55,7 @@ resource "aws_s3_bucket_versioning" "tier" {
   }
 }
 
-# The brokers apply retention themselves, so no rule expires or archives a current object.
+# The brokers apply retention themselves, so no rule expires a current object or moves it to a class that needs a restore.
 resource "aws_s3_bucket_lifecycle_configuration" "tier" {
   bucket = aws_s3_bucket.tier.id
 
@@ -131,6 +131,28 @@ resource "aws_s3_bucket_lifecycle_configuration" "tier" {
       }
       expiration {
         expired_object_delete_marker = true
+      }
+    }
+  }
+
+  # Glacier Instant Retrieval bills every object as at least 128 KiB, so smaller ones stay.
+  # A deleted object keeps its class as a noncurrent version, and the rule deleted-objects removes it.
+  dynamic "rule" {
+    for_each = var.cold_after_days[*]
+
+    content {
+      id     = "cold"
+      status = "Enabled"
+
+      filter {
+        and {
+          prefix                   = "${local.prefix}/"
+          object_size_greater_than = 128 * 1024
+        }
+      }
+      transition {
+        days          = rule.value
+        storage_class = "GLACIER_IR"
       }
     }
   }

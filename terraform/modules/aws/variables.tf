@@ -271,6 +271,17 @@ variable "keep_deleted_objects_days" {
   }
 }
 
+variable "cold_after_days" {
+  description = "The age in days at which the brokers' objects move to S3 Glacier Instant Retrieval, which needs no restore. By default none move. Reads of moved objects cost more, and each is billed for at least 90 days; see docs/cold-storage.md."
+  type        = number
+  default     = null
+
+  validation {
+    condition     = var.cold_after_days == null || can(regex("^[1-9][0-9]*$", var.cold_after_days))
+    error_message = "cold_after_days must be a positive whole number. Leave it out to move no objects."
+  }
+}
+
 variable "tables_prefix" {
   description = "A folder of the bucket for the table writer, such as tables. It gets lifecycle rules and an IAM policy; see the output tables."
   type        = string
