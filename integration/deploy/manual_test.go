@@ -16,8 +16,13 @@ import (
 )
 
 // manualBlocks returns the code blocks of a section of docs/kubernetes.md, without their indentation.
-func manualBlocks(t *testing.T, heading string) (blocks []string) {
-	_, section, found := strings.Cut(repoText(t, "docs/kubernetes.md"), "# "+heading+"\n\n")
+func manualBlocks(t *testing.T, heading string) []string {
+	return pageBlocks(t, "docs/kubernetes.md", heading)
+}
+
+// pageBlocks is manualBlocks for any page.
+func pageBlocks(t *testing.T, page, heading string) (blocks []string) {
+	_, section, found := strings.Cut(repoText(t, page), "# "+heading+"\n\n")
 	require.True(t, found, heading)
 	section, _, _ = strings.Cut(section, "\n#")
 	for block := range strings.SplitSeq(section, "\n\n") {

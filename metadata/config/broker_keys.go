@@ -170,7 +170,7 @@ func storeKeys() []Key {
 		optionalKey("remote.store.secret.access.key", Password, nil, "Secret of the S3 access key, or the key of the Azure account.").notInKafka(),
 		defineKey("remote.store.checksum", String, "auto", oneOf{"auto", "crc32c", "sha256", "md5", "none"},
 			"Checksum that the store verifies; auto picks one that it supports.").notInKafka(),
-		optionalKey("remote.store.storage.class", String, nil, "Storage class of objects; not set: the bucket's.").notInKafka(),
+		optionalKey("remote.store.storage.class", String, nil, "Storage class of new segments, except those of compacted topics. Other objects, and all if it is not set, get the bucket's class. Choose one that needs no restore.").notInKafka(),
 		optionalKey("remote.store.kms.key.id", String, nil,
 			"Key that encrypts every write: the ARN of an AWS KMS key, the resource name of a Google Cloud KMS key, or the name of an Azure encryption scope. If not set, the bucket's default applies.").notInKafka(),
 		defineKey("remote.store.part.size.bytes", Long, "16777216", atLeast(5<<20), "Size of the parts of an upload to S3 or Azure.").notInKafka(),
