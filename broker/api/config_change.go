@@ -112,18 +112,25 @@ func (h *Handler) changeConfigs(ctx context.Context, from call, changes []config
 		if o.code == codeUnknownTopicOrPartition {
 			o = errorOutcome(o.code, "The topic '"+asked[i].Name+"' does not exist.")
 		}
-		if o.code == codeNone && !validateOnly && h.cfg.KeyStores != nil {
-			if err := h.cfg.KeyStores.Apply(asked[i]); err != nil {
-				o = errorOutcome(codeInvalidRequest, "The change is stored but not in effect; repeat it: "+err.Error())
-			}
-		}
-		if o.code == codeNone && !validateOnly {
-			h.reportCordonedLogDirs(ctx, asked[i])
-		}
 		if !validateOnly {
-			h.auditLifting(from, asked[i], o.code)
+			o = h.finishConfigChange(ctx, from, asked[i], o)
 		}
 		out[at[i]] = o
 	}
 	return out
+}
+
+// finishConfigChange does this broker's part of a change that the controller has answered with o, and returns the final outcome.
+func (h *Handler) finishConfigChange(ctx context.Context, from call, a request.AlterConfig, o outcome) outcome {
+	h.auditLifting(from, a, o.code)
+	if o.code != codeNone {
+		return o
+	}
+	if h.cfg.KeyStores != nil {
+		if err := h.cfg.KeyStores.Apply(a); err != nil {
+			return errorOutcome(codeInvalidRequest, "The change is stored but not in effect; repeat it: "+err.Error())
+		}
+	}
+	h.reportCordonedLogDirs(ctx, a)
+	return o
 }

@@ -13,6 +13,7 @@
 //   - A share group leaves records unfinished. Its next fetches must bring each record of
 //     the log that it has not accepted.
 //   - Streams groups join again and must keep their offsets.
+//   - A protected topic stays protected. Other features lift that for the moment of their change.
 //   - Each schema id must keep its schema.
 //   - Some seeds mirror a third cluster into tiered, compacted and bucket topics. Those
 //     must return read-only, and equal their source once a new mirror has adopted them.

@@ -41,6 +41,7 @@ func TestConfigsOfMetadataAndManifest(t *testing.T) {
 		"earlier epoch":                {own: short, stored: long, epoch: epoch - 1, ordinary: true, want: short},
 		"earlier epoch in a takeover":  {own: short, stored: long, epoch: epoch - 1, want: long, warns: true},
 		"the default is longer":        {own: short, epoch: epoch, want: configs{"retention.ms": "604800000"}, warns: true},
+		"protection":                   {stored: configs{"deletion.protection": "true"}, epoch: epoch, want: configs{"deletion.protection": "true"}, warns: true},
 		"size":                         {own: configs{"retention.bytes": "1"}, epoch: epoch, want: configs{"retention.bytes": "-1"}, warns: true},
 		"a policy that keeps all":      {stored: configs{"cleanup.policy": ""}, epoch: epoch, want: configs{"retention.ms": "-1"}, warns: true},
 		"a tier that is to be deleted": {own: configs{"remote.log.delete.on.disable": "true"}, stored: configs{"remote.storage.enable": "true"}, epoch: epoch, want: configs{"remote.log.delete.on.disable": "false"}, warns: true},

@@ -45,3 +45,14 @@ func TestEverySilentReplicaHasToBeGivenUp(t *testing.T) {
 	require.ErrorContains(t, err, "no replica can lead")
 	require.Empty(t, ops.ElectCommandArgs([]report.Partition{p}))
 }
+
+func TestLastResortsNameProtectedTopics(t *testing.T) {
+	p := report.Partition{Topic: "ledger", Protected: true, Replicas: []cluster.BrokerID{1, 2}, Copies: []report.SurvivingReplica{{Broker: 1}}}
+	e, err := chooseLeader(p, nil)
+	require.NoError(t, err)
+	require.True(t, e.Protected)
+
+	status := &report.Cluster{Partitions: []report.Partition{p, p, {Topic: "other", Replicas: p.Replicas}}}
+	require.Equal(t, "; protected topics with a replica there: ledger", member{Node: report.Node{ID: 2}, status: status}.protectedTopicsNote())
+	require.Empty(t, member{Node: report.Node{ID: 3}, status: status}.protectedTopicsNote())
+}
