@@ -101,7 +101,8 @@ func InternalTopicWarning(name string) string {
 	return ""
 }
 
-// Alter applies a change to a topic.
+// Alter applies a change to a topic. Configs and partitions take a request each, so it first checks that the broker accepts the
+// partitions. Otherwise a refused change could leave its configs behind.
 func Alter(ctx context.Context, c *client.Flags, name string, change Change) error {
 	if change.Partitions >= 0 {
 		if err := guardInternalTopic(c, name, change.Force); err != nil {
@@ -112,45 +113,72 @@ func Alter(ctx context.Context, c *client.Flags, name string, change Change) err
 	if err != nil {
 		return err
 	}
-	var ops []kadm.AlterConfig
-	for k, v := range set {
-		ops = append(ops, kadm.AlterConfig{Op: kadm.SetConfig, Name: k, Value: v})
-	}
-	for _, k := range change.Reset {
-		ops = append(ops, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: k})
-	}
 	return c.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) error {
 		if err := checkDeletedKeys(ctx, adm, name, change.Reset); err != nil {
 			return err
 		}
-		if len(ops) > 0 {
-			resp, err := adm.AlterTopicConfigs(ctx, ops, name)
-			if err != nil {
+		if len(set)+len(change.Reset) > 0 {
+			if err := sendPartitions(ctx, adm.ValidateUpdatePartitions, name, change.Partitions); err != nil {
 				return err
 			}
-			r, err := resp.On(name, nil)
-			if err == nil {
-				err = r.Err
-			}
-			if err != nil {
-				return invalidConfigError(name, set, err, r.ErrMessage)
-			}
-		}
-		if change.Partitions >= 0 {
-			resp, err := adm.UpdatePartitions(ctx, int(change.Partitions), name)
-			if err != nil {
+			if err := sendConfigs(ctx, adm.AlterTopicConfigs, name, set, change.Reset); err != nil {
 				return err
 			}
-			r, err := resp.On(name, nil)
-			if err == nil {
-				err = r.Err
-			}
-			if err != nil {
-				return ErrorWithBrokerMessage(name, err, r.ErrMessage)
-			}
 		}
-		return nil
+		return sendPartitions(ctx, adm.UpdatePartitions, name, change.Partitions)
 	})
+}
+
+// ValidateConfigs returns the broker's refusal of a change's configs, and changes nothing.
+func ValidateConfigs(ctx context.Context, c *client.Flags, name string, change Change) error {
+	set, err := parseKeyValuePairs(change.Set)
+	if err != nil {
+		return err
+	}
+	return c.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) error {
+		return sendConfigs(ctx, adm.ValidateAlterTopicConfigs, name, set, change.Reset)
+	})
+}
+
+// configsCall and partitionsCall are kadm's methods that apply or only validate a change.
+type (
+	configsCall    func(context.Context, []kadm.AlterConfig, ...string) (kadm.AlterConfigsResponses, error)
+	partitionsCall func(context.Context, int, ...string) (kadm.CreatePartitionsResponses, error)
+)
+
+func sendConfigs(ctx context.Context, send configsCall, name string, set map[string]*string, reset []string) error {
+	var ops []kadm.AlterConfig
+	for k, v := range set {
+		ops = append(ops, kadm.AlterConfig{Op: kadm.SetConfig, Name: k, Value: v})
+	}
+	for _, k := range reset {
+		ops = append(ops, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: k})
+	}
+	resp, err := send(ctx, ops, name)
+	if err != nil {
+		return err
+	}
+	r, err := resp.On(name, nil)
+	if err == nil {
+		err = r.Err
+	}
+	return invalidConfigError(name, set, err, r.ErrMessage)
+}
+
+// sendPartitions sends nothing for a count of -1.
+func sendPartitions(ctx context.Context, send partitionsCall, name string, count int32) error {
+	if count < 0 {
+		return nil
+	}
+	resp, err := send(ctx, int(count), name)
+	if err != nil {
+		return err
+	}
+	r, err := resp.On(name, nil)
+	if err == nil {
+		err = r.Err
+	}
+	return ErrorWithBrokerMessage(name, err, r.ErrMessage)
 }
 
 // checkDeletedKeys rejects --delete-config with an unknown key. Brokers accept such a
