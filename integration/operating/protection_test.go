@@ -2,6 +2,7 @@ package operating
 
 import (
 	"errors"
+	"net/http"
 	"strings"
 	"testing"
 
@@ -60,6 +61,20 @@ func TestDeletionProtection(t *testing.T) {
 	_, page := node.Get("/console/topic/delete?name=ledger")
 	require.Contains(t, page, `id="protected"`)
 	require.NotContains(t, page, "to confirm")
+	_, page = node.Get("/console/topic/trim?name=ledger")
+	require.Contains(t, page, `id="protected"`)
+	require.NotContains(t, page, "Preview")
+	status, page := node.Get("/console/topic/alter?name=ledger&value.retention.ms=1000&shown.retention.ms=-1")
+	require.Equal(t, http.StatusConflict, status)
+	require.Contains(t, page, "POLICY_VIOLATION")
+	require.NotContains(t, page, "to confirm")
+	_, page = node.Get("/console/topic/alter?name=ledger&value.deletion.protection=false&shown.deletion.protection=true")
+	require.Contains(t, page, ">Apply<")
+
+	_, stderr, code := node.CLI("", strings.Fields("topic alter ledger --config deletion.protection=false --partitions 1")...)
+	require.Equal(t, 1, code)
+	require.Contains(t, stderr, "INVALID_PARTITIONS")
+	require.Regexp(t, `protected +true`, succeed("topic describe ledger"), "neither a review nor a refused command lifts it")
 
 	succeed("topic alter ledger --config deletion.protection=false")
 	kit.Eventually(t, kit.ClusterTimeout, "the audit log has the lifting", func() bool {

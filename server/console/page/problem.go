@@ -38,6 +38,8 @@ func HTTPStatusOf(err error) int {
 		return http.StatusNotFound
 	case exit != nil && exit.Code == usage.ExitUsage, errors.Is(err, kerr.InvalidTopicException), errors.Is(err, kerr.InvalidConfig):
 		return http.StatusBadRequest
+	case errors.Is(err, kerr.PolicyViolation):
+		return http.StatusConflict
 	case kafka != nil && kafka.Retriable, timedOut(err), errors.As(err, new(*net.OpError)):
 		return http.StatusServiceUnavailable
 	}

@@ -2,6 +2,7 @@ package topics
 
 import (
 	"cmp"
+	"errors"
 	"net/http"
 	"net/url"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"strandline/admin/output"
 	"strandline/admin/report"
@@ -206,6 +208,9 @@ func serveAlter(w http.ResponseWriter, r *http.Request, h heading) {
 	}
 	a := actionForm{heading: h, Command: topicCommand(r, "alter", h.Name, flags...), Losses: settings.Losses(h.Name, change)}
 	edits := configEditsForReview(settings, partitions, change)
+	if r.Method != http.MethodPost && h.Traits.Protected && len(edits) > 0 {
+		a.Err = policyRefusal(r, h.Name, change)
+	}
 	if len(edits) > 0 {
 		a.run(r, func() error { return topic.Alter(r.Context(), actionClient(r), h.Name, change) })
 	}
@@ -213,8 +218,18 @@ func serveAlter(w http.ResponseWriter, r *http.Request, h heading) {
 	form.Del("name")
 	render(w, r, "alter.html", "Change "+h.Name, a.Err, struct {
 		actionForm
-		Edits []configEdit
-		Form  url.Values
-		Grows bool
-	}{a, edits, form, change.Partitions >= 0})
+		Edits   []configEdit
+		Form    url.Values
+		Grows   bool
+		Refused bool
+	}{a, edits, form, change.Partitions >= 0, errors.Is(a.Err, kerr.PolicyViolation)})
+}
+
+// policyRefusal returns the error of a change that deletion.protection forbids, so that nobody confirms it in vain. Other errors
+// wait for the change itself, because a user without the right to alter may still review it.
+func policyRefusal(r *http.Request, name string, change topic.Change) error {
+	if err := topic.ValidateConfigs(r.Context(), visit.Client(r), name, change); errors.Is(err, kerr.PolicyViolation) {
+		return err
+	}
+	return nil
 }
