@@ -28,6 +28,7 @@ func TestCommandsReachTheGivenCluster(t *testing.T) {
 	status := near.does("", "tier", "status", "-b", far.Addr)
 	require.Contains(t, status, farStore)
 	require.Regexp(t, `after \S+ [MG]iB more or in 5\d min`, status)
+	require.Regexp(t, `seals: after \S+ [MG]iB more or in 5\d min`, far.does("", "topic", "describe", "orders"))
 	require.Contains(t, near.does("", "tier", "status", "--admin", far.Admin), farStore)
 	near.fails(1, "", []string{"tier", "status", "-b", far.Addr, "--admin", near.Admin}, near.Ready.ClusterID, far.Ready.ClusterID)
 	near.fails(1, "", []string{"topic", "delete", "orders", "--admin", far.Admin}, near.Ready.ClusterID, far.Ready.ClusterID)

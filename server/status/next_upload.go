@@ -34,6 +34,18 @@ func predictUpload(replica replicas.ReplicaReport, uploadsFailing, uploadsRateLi
 	return next
 }
 
+// sealDeadline returns when segment.ms or remote.copy.max.lag.ms seals a replica's active segment, or zero if neither does.
+func (r *Reporter) sealDeadline(replica *replicas.ReplicaReport) time.Time {
+	if !replica.Settings.Tiered {
+		return replica.SealsBy
+	}
+	byLag := r.Parts.Backup.SealDeadline(&replica.Status, replica.Settings)
+	if byLag.IsZero() || !replica.SealsBy.IsZero() && replica.SealsBy.Before(byLag) {
+		return replica.SealsBy
+	}
+	return byLag
+}
+
 // describeNextSegmentRoll says when the active segment is sealed.
 func describeNextSegmentRoll(replica replicas.ReplicaReport, now time.Time) string {
 	if n := len(replica.Status.Segments); n == 0 || replica.Status.Segments[n-1].Bytes == 0 {

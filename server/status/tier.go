@@ -69,9 +69,7 @@ func (r *Reporter) localTierStatus(topic cluster.TopicID) report.Tier {
 		}
 		if o, err := r.Replicas.DescribeReplica(s.Partition); err == nil && t.Attachment == nil {
 			o.Status.PendingSegments, o.Status.HeldSegments = s.PendingSegments, s.HeldSegments // use the same counts as the report row
-			if by := r.Parts.Backup.SealDeadline(&s, o.Settings); !by.IsZero() && (o.SealsBy.IsZero() || by.Before(o.SealsBy)) {
-				o.SealsBy = by
-			}
+			o.SealsBy = r.sealDeadline(&o)
 			_, waiting := r.Parts.CopyLimit.State()
 			t.Upload = predictUpload(o, t.LastError != "" || !store.OK, waiting > 0, now)
 		}

@@ -98,6 +98,9 @@ func (r *Reporter) describePartition(t *image.Topic, index int32) report.Partiti
 	p.LogEndOffset = s.LogEndOffset
 	p.LocalBytes = s.LocalBytes
 	p.RemoteBytes = summary.LiveBytes
+	if p.Attachment == nil {
+		o.SealsBy = r.sealDeadline(&o)
+	}
 	p.Seals, p.NextRetention = describeNextSegmentRoll(o, r.Now()), nextRetentionText(o)
 	if n := len(s.Segments); n > 0 {
 		p.ActiveOffset = new(s.Segments[n-1].Base)
