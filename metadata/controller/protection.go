@@ -87,8 +87,24 @@ func setsProtectionKey(rec command.Record) bool {
 	return false
 }
 
-// checkTopicProtection judges the new overrides of a topic that is protected before or after the change.
-func (c *Controller) checkTopicProtection(t *image.Topic, after map[string]string, batch *configBatch) error {
+// omittedKeysNote names the keys that the old AlterConfigs resets, since its sender may not know that it changes them.
+func omittedKeysNote(t *image.Topic, after map[string]string, replaces bool) string {
+	var omitted []string
+	for key := range t.Configs {
+		if _, kept := after[key]; replaces && !kept {
+			omitted = append(omitted, key)
+		}
+	}
+	if len(omitted) == 0 {
+		return ""
+	}
+	slices.Sort(omitted)
+	return " AlterConfigs resets the configs that it omits, here " + strings.Join(omitted, ", ") + ". To keep them, send them too."
+}
+
+// checkTopicProtection judges the new overrides of a topic that is protected before or after the change. replaces says that the
+// request is an old AlterConfigs.
+func (c *Controller) checkTopicProtection(t *image.Topic, after map[string]string, replaces bool, batch *configBatch) error {
 	was, now := t.Protected(), config.IsProtected(after)
 	if t.Name == "" || !was && !now {
 		return nil
@@ -96,10 +112,11 @@ func (c *Controller) checkTopicProtection(t *image.Topic, after map[string]strin
 	if err := config.ValidateTopicValues(after); err != nil { // an invalid value would be judged as the default
 		return wrapConfigError(request.ErrInvalidConfig, err)
 	}
+	note := omittedKeysNote(t, after, replaces)
 	switch {
 	case !now && !batch.onlyProtection:
-		return request.Refuse(request.ErrPolicyViolation, "Only a request that changes nothing else can lift %s of topic %s. Run %s first.",
-			config.ProtectionKey, t.Name, liftingCommand(t.Name))
+		return request.Refuse(request.ErrPolicyViolation, "Only a request that changes nothing else can lift %s of topic %s. Run %s first.%s",
+			config.ProtectionKey, t.Name, liftingCommand(t.Name), note)
 	case now && t.ReadOnly():
 		return request.Refuse(request.ErrPolicyViolation, "%s cannot hold where another cluster decides which records stay. Protect the topic there. %v",
 			config.ProtectionKey, t.CheckWritable())
@@ -109,11 +126,11 @@ func (c *Controller) checkTopicProtection(t *image.Topic, after map[string]strin
 		switch {
 		case why == "":
 		case was:
-			return request.Refuse(request.ErrPolicyViolation, "Topic %s has %s=true, and this change would discard records. %s If you mean that, first lift the protection with %s.",
-				t.Name, config.ProtectionKey, why, liftingCommand(t.Name))
+			return request.Refuse(request.ErrPolicyViolation, "Topic %s has %s=true, and this change would discard records. %s If you mean that, first lift the protection with %s.%s",
+				t.Name, config.ProtectionKey, why, liftingCommand(t.Name), note)
 		default:
-			return request.Refuse(request.ErrPolicyViolation, "The request that sets %s=true on topic %s would also discard records. %s If you mean that, make that change first.",
-				config.ProtectionKey, t.Name, why)
+			return request.Refuse(request.ErrPolicyViolation, "The request that sets %s=true on topic %s would also discard records. %s If you mean that, make that change first.%s",
+				config.ProtectionKey, t.Name, why, note)
 		}
 	}
 	return nil

@@ -145,6 +145,18 @@ func TestProtectionIsLiftedAlone(t *testing.T) {
 	}
 }
 
+func TestRefusedReplacementNamesTheKeysThatItOmits(t *testing.T) {
+	f := protectedFleet(t, "retention.ms=-1 segment.ms=60000")
+	for _, words := range []string{"max.message.bytes=5000", protectionOff} {
+		require.ErrorContains(t, f.alter(replaceT(words))[0], "omits, here retention.ms, segment.ms.", words)
+	}
+	for _, change := range []request.AlterConfig{editT("retention.ms"), replaceT("retention.ms=5 segment.ms=60000")} {
+		err := f.alter(change)[0]
+		require.ErrorIs(t, err, request.ErrPolicyViolation)
+		require.NotContains(t, err.Error(), "omits")
+	}
+}
+
 func TestTheRequestThatProtectsDiscardsNothing(t *testing.T) {
 	f := newFleet(t, 1)
 	f.must(configured("t", "retention.ms", "-1"))
