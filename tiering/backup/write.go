@@ -180,9 +180,9 @@ func (k *Writer) saveFirstSnapshot(ctx context.Context) {
 	}
 }
 
-// saveNewShareGroupState backs up newly created or reset share partitions, and changed group configs, without waiting for the periodic
-// save. If a recovery lacked those share partitions, their groups would skip records.
-func (k *Writer) saveNewShareGroupState(ctx context.Context) {
+// saveUrgentChanges backs up newly created or reset share partitions, and the changes that MetadataChanged picks, without waiting
+// for the periodic save. If a recovery lacked those share partitions, their groups would skip records.
+func (k *Writer) saveUrgentChanges(ctx context.Context) {
 	due, failures := map[Series]saveTrigger{}, 0
 	var pause <-chan time.Time
 	for {
@@ -191,7 +191,7 @@ func (k *Writer) saveNewShareGroupState(ctx context.Context) {
 			return
 		case p := <-k.cfg.NewQueues:
 			due[Series(p)] = onFlush
-		case <-k.groupConfigs:
+		case <-k.snapshotDue:
 			due[SnapshotSeries] = onTick
 		case <-pause:
 			pause = nil
@@ -216,11 +216,33 @@ func (k *Writer) saveNewShareGroupState(ctx context.Context) {
 	}
 }
 
-// MetadataChanged schedules a snapshot if group configs have changed. It does not block.
+// MetadataChanged schedules a snapshot if the configs of a group or of a protected topic have changed. It does not block.
 func (k *Writer) MetadataChanged(_ *image.Image, d *image.Delta) {
-	if len(d.Groups) > 0 && d.From.Index() > 0 { // the first delta has the whole image
-		chans.Signal(k.groupConfigs)
+	if d.From.Index() == 0 { // the first delta has the whole image
+		return
 	}
+	if len(d.Groups) > 0 || changesProtectedTopic(d) {
+		chans.Signal(k.snapshotDue)
+	}
+}
+
+// changesProtectedTopic reports whether a protected topic's own or inherited configs may have changed. A recovery that lacked
+// the change would drop the protection, or delete records under an older retention.
+func changesProtectedTopic(d *image.Delta) bool {
+	for _, t := range d.Topics {
+		if t.New != nil && (t.Old == nil || t.Configs) && t.New.Protected() {
+			return true
+		}
+	}
+	if len(d.Configs) == 0 {
+		return false
+	}
+	for t := range d.To.Topics() {
+		if t.Protected() {
+			return true
+		}
+	}
+	return false
 }
 
 func (k *Writer) hasUploads() bool {

@@ -68,8 +68,8 @@ type Writer struct {
 	done   sync.WaitGroup
 
 	leaderships map[cluster.TopicPartition]*leadership // used only by sealDueSegments
-	// groupConfigs is signalled after the configs of a group have changed.
-	groupConfigs chan struct{}
+	// snapshotDue is signalled after a change of the metadata that must not wait for the periodic save.
+	snapshotDue chan struct{}
 
 	mu     sync.Mutex
 	series map[Series]*seriesState
@@ -77,7 +77,7 @@ type Writer struct {
 
 // NewWriter returns a Writer that does nothing by itself before Start.
 func NewWriter(cfg Config) *Writer {
-	return &Writer{cfg: cfg, cancel: func() {}, leaderships: map[cluster.TopicPartition]*leadership{}, series: map[Series]*seriesState{}, groupConfigs: make(chan struct{}, 1)}
+	return &Writer{cfg: cfg, cancel: func() {}, leaderships: map[cluster.TopicPartition]*leadership{}, series: map[Series]*seriesState{}, snapshotDue: make(chan struct{}, 1)}
 }
 
 // Start launches the goroutines that seal segments and write backups. It also runs each of tasks once a second.
@@ -102,7 +102,7 @@ func (k *Writer) Start(tasks ...func(context.Context)) {
 		k.done.Go(func() { every(time.Second, task) })
 	}
 	k.done.Go(func() { k.saveFirstSnapshot(ctx) })
-	k.done.Go(func() { k.saveNewShareGroupState(ctx) })
+	k.done.Go(func() { k.saveUrgentChanges(ctx) })
 }
 
 // Close cancels running work and waits for it.

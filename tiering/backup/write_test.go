@@ -1,0 +1,51 @@
+package backup
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/internal/cluster"
+	"strandline/metadata/command"
+	"strandline/metadata/config"
+	"strandline/metadata/image"
+	"strandline/metadata/request"
+)
+
+func TestChangesOfProtectedTopicsAreSavedAtOnce(t *testing.T) {
+	k, img := NewWriter(Config{}), image.Empty()
+	schedules := func(records ...command.Record) bool {
+		next, delta, err := img.Apply(image.Position{Index: img.Index() + 1, Term: 1},
+			command.Command{Level: command.Level, ControllerEpoch: 1, Sequence: img.Index(), Records: records})
+		require.NoError(t, err)
+		img = next
+		k.MetadataChanged(img, delta)
+		select {
+		case <-k.snapshotDue:
+			return true
+		default:
+			return false
+		}
+	}
+	create := func(name string, configs map[string]string) bool {
+		id, one := cluster.TopicID{name[0]}, []cluster.BrokerID{1}
+		return schedules(command.TopicCreated{ID: id, Name: name, Partitions: 1, Configs: configs}, command.PartitionsAdded{
+			Topic: id, Total: 1, Partitions: []command.NewPartition{{Leader: 1, Replicas: one, ISR: one, Dirs: make([]cluster.DirectoryID, 1)}},
+		})
+	}
+	alter := func(key, value string) bool {
+		return schedules(command.ConfigsChanged{Kind: request.TopicResource, Topic: cluster.TopicID{'t'}, Changes: []command.ConfigChange{{Key: key, Value: value}}})
+	}
+	alterDefault := func(value string) bool {
+		return schedules(command.ConfigsChanged{Kind: request.BrokerResource, Broker: cluster.NoBroker, Changes: []command.ConfigChange{{Key: "log.retention.ms", Value: value}}})
+	}
+	require.False(t, schedules(command.ControllerStarted{Node: 1}, command.ClusterCreated{ClusterID: "c"}, command.BrokerRegistered{ID: 1}))
+	require.False(t, create("t", nil))
+	require.False(t, alter("retention.bytes", "5"))
+	require.False(t, alterDefault("5"))
+
+	require.True(t, alter(config.ProtectionKey, "true"))
+	require.True(t, alter("retention.bytes", "-1"))
+	require.True(t, alterDefault("-1"))
+	require.True(t, create("u", map[string]string{config.ProtectionKey: "true"}))
+}
