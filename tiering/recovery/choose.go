@@ -185,6 +185,8 @@ func (p *planner) chooseTopics() {
 		}
 		if chosen {
 			p.topics = append(p.topics, t)
+		} else {
+			p.noteLeftOut(t)
 		}
 	}
 	for _, name := range p.Names {

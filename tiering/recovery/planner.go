@@ -51,7 +51,10 @@ type planner struct {
 	plan   Plan
 	topics []*foundTopic
 	// waiting names the topics that are left for a recovery of the whole cluster.
-	waiting  []string
+	waiting []string
+	// leftProtected names the lost cluster's protected topics that wait, are given up, or have lost their name.
+	leftProtected []string
+
 	counters request.RaiseCounters
 	configs  []request.AlterConfig
 	access   []access.Row

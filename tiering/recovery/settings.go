@@ -107,16 +107,20 @@ func (p *planner) planSettings(s savedSettings) {
 
 // planConfigChange plans to restore the configs of the named group, or the cluster-wide broker configs if name is "".
 func (p *planner) planConfigChange(name string, configs map[string]string) {
-	change := request.AlterConfig{Kind: request.GroupResource, Name: name}
+	change := request.AlterConfig{Kind: request.GroupResource, Name: name, Ops: opsThatSet(configs)}
 	if name == "" {
 		change.Kind = request.BrokerResource
-	}
-	for _, key := range slices.Sorted(maps.Keys(configs)) {
-		change.Ops = append(change.Ops, request.ConfigOp{Key: key, Value: configs[key]})
 	}
 	if len(change.Ops) > 0 {
 		p.configs = append(p.configs, change)
 	}
+}
+
+func opsThatSet(configs map[string]string) (ops []request.ConfigOp) {
+	for _, key := range slices.Sorted(maps.Keys(configs)) {
+		ops = append(ops, request.ConfigOp{Key: key, Value: configs[key]})
+	}
+	return ops
 }
 
 // planShareGroupConfigs plans to restore the configs of the recovered share groups, and removes those configs from

@@ -25,7 +25,11 @@ func (p *repairPlan) losses() []string {
 	var all []string
 	for _, part := range p.partitions {
 		for _, gone := range part.lost {
-			all = append(all, fmt.Sprintf("offsets %d to %d of %s-%d", gone.From, gone.To-1, part.topic.Name, part.tp.Partition))
+			text := fmt.Sprintf("offsets %d to %d of %s-%d", gone.From, gone.To-1, part.topic.Name, part.tp.Partition)
+			if config.IsProtected(part.topic.Configs) {
+				text += " (a protected topic)"
+			}
+			all = append(all, text)
 		}
 	}
 	slices.Sort(all)
