@@ -64,6 +64,13 @@ func protectedDeletionError(ref request.TopicRef) error {
 		topic, config.ProtectionKey, liftingCommand(name))
 }
 
+// protectedCancellationError refuses to cancel a reassignment whose added replicas alone have a protected topic's records.
+func protectedCancellationError(topic string, partition int32) error {
+	return request.Refuse(request.ErrPolicyViolation, "Topic %s has %s=true, and cancelling the reassignment of partition %d would discard records that "+
+		"only its new replicas have. Wait until one of its original replicas is in sync, or first lift the protection with %s.",
+		topic, config.ProtectionKey, partition, liftingCommand(topic))
+}
+
 // checkProtectionSupported refuses the key while a node lacks it. That holds for the value false too, because an older
 // controller refuses every change to a topic with an unknown key.
 func (c *Controller) checkProtectionSupported(overrides map[string]string) error {

@@ -229,3 +229,15 @@ func TestProtectionWaitsForEveryNode(t *testing.T) {
 		})
 	}
 }
+
+func TestCancellingAMoveKeepsAProtectedTopicsRecords(t *testing.T) {
+	f := newFleet(t, 3).on(1)
+	require.NoError(t, f.alter(editT(protectionOn + " unclean.leader.election.enable=true"))[0])
+	f.must(move(2, 3))
+	f.inSync(1, 2)
+	f.fence(1)
+	f.has("leader=2")
+	require.ErrorIs(t, f.ask(move()), request.ErrPolicyViolation)
+	require.NoError(t, f.alter(editT(protectionOff))[0])
+	f.must(move())
+}

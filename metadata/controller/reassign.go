@@ -87,9 +87,13 @@ func (d *partitionDraft) cancelReassignment() error {
 	if len(holders) == 0 {
 		holders = without(d.LastKnownELR, filter(d.LastKnownELR, d.diskReplaced))
 	}
-	if len(d.Adding) > 0 && len(without(holders, d.Adding)) == 0 && !d.uncleanAllowed() {
+	switch {
+	case len(d.Adding) == 0 || len(without(holders, d.Adding)) > 0:
+	case !d.uncleanAllowed():
 		return request.Refuse(request.ErrInvalidAssignment, "The reassignment of %s-%d cannot be cancelled without an "+
 			"unclean leader election. Wait until one of its original replicas is in sync.", d.topic.Name, d.number)
+	case d.topic.Protected():
+		return protectedCancellationError(d.topic.Name, d.number)
 	}
 	d.setReplicas(without(d.Replicas, d.Adding))
 	d.Adding, d.Removing = nil, nil
