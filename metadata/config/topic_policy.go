@@ -12,6 +12,9 @@ const (
 	policyNamePatternKey    = "topic.policy.name.pattern"
 )
 
+// shownPatternBytesMax bounds the pattern in a refusal, which a response repeats for each topic.
+const shownPatternBytesMax = 1000
+
 var topicPolicyKeyNames = []string{policyMinReplicationKey, policyMaxPartitionsKey, policyNamePatternKey}
 
 func topicPolicyKeys() []Key {
@@ -42,12 +45,27 @@ func (regexpRule) violation(_ string, v any) string {
 type TopicPolicy struct {
 	minReplication, maxPartitions int64
 	names                         *regexp.Regexp // nil allows every name
+	namesFrom                     patternTexts
 }
 
-// EffectiveTopicPolicy returns the settings with dynamic overrides applied.
-func EffectiveTopicPolicy(l Layers) TopicPolicy {
+// patternTexts are the dynamic and static values of topic.policy.name.pattern.
+type patternTexts struct {
+	dynamic, static string
+	overridden      bool
+}
+
+// Under returns the settings that l gives. It reuses p's pattern if that is unchanged, because a long one takes milliseconds
+// to compile.
+func (p TopicPolicy) Under(l Layers) TopicPolicy {
 	l.Broker = nil // one broker's override would hold only while it is the controller
-	p := TopicPolicy{minReplication: l.BrokerInt(policyMinReplicationKey), maxPartitions: l.BrokerInt(policyMaxPartitionsKey)}
+	p.minReplication = l.BrokerInt(policyMinReplicationKey)
+	p.maxPartitions = l.BrokerInt(policyMaxPartitionsKey)
+	texts := patternTexts{static: l.Static[policyNamePatternKey]}
+	texts.dynamic, texts.overridden = l.Cluster[policyNamePatternKey]
+	if texts == p.namesFrom {
+		return p
+	}
+	p.names, p.namesFrom = nil, texts
 	if pattern, _ := l.brokerValue(policyNamePatternKey).(string); pattern != "" {
 		p.names = regexp.MustCompile(pattern) // brokerValue skips a value that regexpRule refuses
 		p.names.Longest()                     // so that a match of the whole name wins over a shorter one
@@ -58,8 +76,11 @@ func EffectiveTopicPolicy(l Layers) TopicPolicy {
 // CheckNewTopic refuses a new topic that breaks the policy.
 func (p TopicPolicy) CheckNewTopic(name string, partitions int32, replication int) error {
 	if p.names != nil && p.names.FindString(name) != name {
-		return keyErr(policyNamePatternKey, "The name %s does not match %s, which is %s. Choose a name that it matches as a whole.",
-			name, policyNamePatternKey, p.names)
+		shown := "which is " + p.names.String()
+		if len(shown) > shownPatternBytesMax {
+			shown = "which is too long to show here"
+		}
+		return keyErr(policyNamePatternKey, "The name %s does not match %s, %s. Choose a name that it matches as a whole.", name, policyNamePatternKey, shown)
 	}
 	if int64(replication) < p.minReplication {
 		return keyErr(policyMinReplicationKey, "Topic %s would have a replication factor of %d, but %s is %d. Ask for at least %[4]d replicas.",

@@ -92,6 +92,7 @@ type Controller struct {
 	joining    map[cluster.BrokerID]time.Time // registration times of new brokers that have not been unfenced yet
 	stranded   int                            // number of offline partitions for which an operator must elect a leader
 	mover      replicaMoveState
+	policy     config.TopicPolicy // as last used, so that its pattern is not compiled for each topic
 
 	anyQuiet    bool      // at the last tick, a broker had been silent for quietAfter
 	manyQuietAt time.Time // when that was last true of over a third of the brokers

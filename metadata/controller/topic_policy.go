@@ -6,7 +6,8 @@ import (
 )
 
 func (c *Controller) topicPolicy() config.TopicPolicy {
-	return config.EffectiveTopicPolicy(c.configLayers(nil, false))
+	c.policy = c.policy.Under(c.configLayers(nil, false))
+	return c.policy
 }
 
 // checkTopicPolicy applies the topic.policy.* keys to a new topic that is not internal. Mirror topics are exempt; a client cannot

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -68,4 +69,17 @@ func TestTopicPolicyFromABrokersFile(t *testing.T) {
 	f.machine(3).Defaults = strict.SharedDefaults()
 	f.join(3)
 	require.ErrorIs(t, f.ask(creation("t", 3, 1)), request.ErrPolicyViolation, "it does not matter which node is the controller")
+}
+
+func TestALongNamePattern(t *testing.T) {
+	f := newFleet(t, 1)
+	require.NoError(t, f.alter(editBroker("", "topic.policy.name.pattern="+strings.Repeat("team[.][a-z]+|", 2000)+"ok"))[0])
+	f.must(creation("ok", 1, 1))
+	require.Less(t, len(f.ask(creation("no", 1, 1)).Error()), 200)
+	require.Less(t, testing.AllocsPerRun(1, func() { f.c.topicPolicy() }), 1000.0, "the pattern is not compiled again")
+
+	require.NoError(t, f.alter(editBroker("", "topic.policy.name.pattern=no"))[0])
+	f.must(creation("no", 1, 1))
+	require.NoError(t, f.alter(editBroker("", "topic.policy.name.pattern"))[0])
+	f.must(creation("any", 1, 1))
 }
