@@ -113,8 +113,7 @@ func (h *Handler) createMissingTopic(c call, name string) (*autoCreation, int16)
 	if !c.Quota.ChargeMutation(h.partitionsCreated(false)(topic), true) {
 		return nil, codeLeaderNotAvailable // the client retries after its throttle time
 	}
-	h.auditCreation(c, name)
-	if creation := h.createTopicAsync(topic); creation != nil {
+	if creation := h.createTopicAsync(topic, h.creationAuditor(c, name)); creation != nil {
 		return creation, codeNone
 	}
 	return nil, codeLeaderNotAvailable
@@ -130,7 +129,9 @@ func (h *Handler) runningCreation(name string) *autoCreation {
 // createTopicAsync creates a topic in the background, unless its creation is already running. It returns nil if too many are
 // running, or the handler is closed. The few internal topics are exempt from that limit, because creations that wait for
 // a mirror's silent source could keep groups and transactions from starting.
-func (h *Handler) createTopicAsync(topic request.NewTopic) *autoCreation {
+//
+// audit is called at the end, unless the creation was refused. Clients repeat a refused one several times a second.
+func (h *Handler) createTopicAsync(topic request.NewTopic, audit func()) *autoCreation {
 	h.create.mu.Lock()
 	defer h.create.mu.Unlock()
 	if running := h.create.names[topic.Name]; running != nil || h.ctx.Err() != nil {
@@ -144,6 +145,9 @@ func (h *Handler) createTopicAsync(topic request.NewTopic) *autoCreation {
 	h.create.names[topic.Name] = creation
 	h.wg.Go(func() {
 		creation.code = h.createTopicSync(topic)
+		if creation.code != codeUnknownTopicOrPartition {
+			audit()
+		}
 		h.create.mu.Lock()
 		defer h.create.mu.Unlock()
 		delete(h.create.names, topic.Name)

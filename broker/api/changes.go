@@ -21,8 +21,10 @@ func (h *Handler) auditChange(c call, req kmsg.Request, resp kmsg.Response) {
 	}
 	log := func(code int16, format string, args ...any) {
 		dry := reflect.ValueOf(req).Elem().FieldByName("ValidateOnly")
-		if !dry.IsValid() || !dry.Bool() {
-			h.auditItem(c, code, format, args...)
+		result, changed := auditResult(code)
+		if changed && (!dry.IsValid() || !dry.Bool()) {
+			rights := h.rights(c)
+			h.cfg.Audit.Change(rights.Caller, rights.API, fmt.Sprintf(format, args...), result)
 		}
 	}
 	// Each audit function lists the fields that it logs, so that no secret can slip in.
@@ -33,23 +35,24 @@ func (h *Handler) auditChange(c call, req kmsg.Request, resp kmsg.Response) {
 	auditAccessChanges(req, resp, log)
 }
 
-// auditItem logs one item of a request, unless its error code says that nothing has changed.
-func (h *Handler) auditItem(c call, code int16, format string, args ...any) {
-	if code != codeNone && code != codeRequestTimedOut && code != codeUnknownServerError {
-		return
+// auditResult returns Kafka's name for an item's error code, and whether the item may have changed something.
+func auditResult(code int16) (result string, mayHaveChanged bool) {
+	switch code {
+	case codeNone:
+		return "NONE", true
+	case codeRequestTimedOut, codeUnknownServerError:
+		return kerr.TypedErrorForCode(code).Message, true
 	}
-	result, rights := "NONE", h.rights(c)
-	if code != codeNone {
-		result = kerr.TypedErrorForCode(code).Message
-	}
-	h.cfg.Audit.Change(rights.Caller, rights.API, fmt.Sprintf(format, args...), result)
+	return "", false
 }
 
-// auditCreation logs that a Metadata request starts to create a topic.
-func (h *Handler) auditCreation(c call, topic string) {
-	rights := h.rights(c)
-	if h.shouldAudit(c) {
-		h.cfg.Audit.Change(rights.Caller, rights.API, "topic "+topic, "STARTED")
+// creationAuditor returns the function that logs that a Metadata request started to create a topic.
+func (h *Handler) creationAuditor(c call, topic string) func() {
+	rights, audits := h.rights(c), h.shouldAudit(c)
+	return func() {
+		if audits {
+			h.cfg.Audit.Change(rights.Caller, rights.API, "topic "+topic, "STARTED")
+		}
 	}
 }
 

@@ -3,6 +3,8 @@ package api
 import (
 	"context"
 	"errors"
+	"math"
+	"strings"
 
 	"strandline/broker/fetchsession"
 	"strandline/broker/group"
@@ -277,7 +279,13 @@ type outcome struct {
 	text *string
 }
 
-func errorOutcome(code int16, text string) outcome { return outcome{code, &text} }
+// errorOutcome cuts a text that repeats a client's long value, because older versions give a string a length of 16 bits.
+func errorOutcome(code int16, text string) outcome {
+	if len(text) > math.MaxInt16 {
+		text = strings.ToValidUTF8(text[:math.MaxInt16], "")
+	}
+	return outcome{code, &text}
+}
 
 // outcomeOf returns the Kafka error code and message for an error.
 func outcomeOf(err error) outcome {

@@ -107,13 +107,15 @@ func (h *Handler) changeConfigs(ctx context.Context, from call, changes []config
 	}
 	ctx, cancel := h.withTimeout(ctx, 0)
 	defer cancel()
+	before := h.imageBeforeLifting(ctx, asked)
 	for i, err := range h.submitItemsToController(ctx, request.AlterConfigs{Resources: asked, ValidateOnly: validateOnly}, len(asked)) {
 		o := outcomeOf(err)
 		if o.code == codeUnknownTopicOrPartition {
 			o = errorOutcome(o.code, "The topic '"+asked[i].Name+"' does not exist.")
 		}
 		if !validateOnly {
-			o = h.finishConfigChange(ctx, from, asked[i], o)
+			h.auditLifting(from, asked[i], before, o.code)
+			o = h.finishConfigChange(ctx, asked[i], o)
 		}
 		out[at[i]] = o
 	}
@@ -121,8 +123,7 @@ func (h *Handler) changeConfigs(ctx context.Context, from call, changes []config
 }
 
 // finishConfigChange does this broker's part of a change that the controller has answered with o, and returns the final outcome.
-func (h *Handler) finishConfigChange(ctx context.Context, from call, a request.AlterConfig, o outcome) outcome {
-	h.auditLifting(from, a, o.code)
+func (h *Handler) finishConfigChange(ctx context.Context, a request.AlterConfig, o outcome) outcome {
 	if o.code != codeNone {
 		return o
 	}

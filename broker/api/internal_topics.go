@@ -80,7 +80,7 @@ func (h *Handler) awaitInternalTopic(ctx context.Context, name string, describe 
 	img := h.cfg.Cluster.Image()
 	creation := h.runningCreation(name)
 	if _, ok := img.Topic(name); !ok {
-		creation = h.createTopicAsync(describe(img, h.cfg.Broker))
+		creation = h.createTopicAsync(describe(img, h.cfg.Broker), func() {})
 	}
 	if creation != nil {
 		creation.await(ctx)

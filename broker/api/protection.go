@@ -2,6 +2,9 @@ package api
 
 import (
 	"context"
+	"fmt"
+	"slices"
+	"strconv"
 
 	"strandline/internal/cluster"
 	"strandline/metadata/access"
@@ -70,11 +73,34 @@ func protectionOp(a request.AlterConfig) (request.ConfigOp, bool) {
 	return request.ConfigOp{}, false
 }
 
-// auditLifting logs a change that switches deletion.protection off, even that of an anonymous client. It does not ask whether the
-// topic was protected, because this broker's image may lag.
-func (h *Handler) auditLifting(c call, a request.AlterConfig, code int16) {
+// switchesProtectionOff reports whether a change leaves its topic unprotected by naming the key.
+func switchesProtectionOff(a request.AlterConfig) bool {
 	op, named := protectionOp(a)
-	if named && (op.Op == request.ConfigDelete || !config.IsProtected(map[string]string{op.Key: op.Value})) {
-		h.auditItem(c, code, "topic %s, %s=false", a.Name, config.ProtectionKey)
+	return named && (op.Op == request.ConfigDelete || !config.IsProtected(map[string]string{op.Key: op.Value}))
+}
+
+// imageBeforeLifting returns the current image if one of the changes switches deletion.protection off. It returns nil otherwise,
+// and if the controller does not answer.
+func (h *Handler) imageBeforeLifting(ctx context.Context, changes []request.AlterConfig) *image.Image {
+	if !slices.ContainsFunc(changes, switchesProtectionOff) {
+		return nil
 	}
+	img, _ := h.currentImage(ctx)
+	return img
+}
+
+// auditLifting logs a change that switches deletion.protection off, even that of an anonymous client. It logs the change of an
+// unprotected topic too, because another request may have protected the topic since the image before.
+func (h *Handler) auditLifting(c call, a request.AlterConfig, before *image.Image, code int16) {
+	result, changed := auditResult(code)
+	if !changed || !switchesProtectionOff(a) {
+		return
+	}
+	was := "unknown"
+	if before != nil {
+		t, exists := before.Topic(a.Name)
+		was = strconv.FormatBool(exists && t.Protected())
+	}
+	rights := h.rights(c)
+	h.cfg.Audit.Lifting(rights.Caller, rights.API, fmt.Sprintf("topic %s, %s=false, was %s", a.Name, config.ProtectionKey, was), result)
 }

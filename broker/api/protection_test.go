@@ -1,15 +1,24 @@
 package api_test
 
 import (
+	"bytes"
 	"context"
+	"log/slog"
+	"math"
+	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/broker/api"
+	"strandline/broker/security/audit"
+	"strandline/broker/security/authorizer"
+	"strandline/metadata/access"
 	"strandline/metadata/command"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
@@ -42,4 +51,75 @@ func TestDeleteRecordsLearnsOfProtectionFirst(t *testing.T) {
 	require.Equal(t, kerr.RequestTimedOut.Code, trim())
 	reachable.Store(true)
 	require.Equal(t, kerr.PolicyViolation.Code, trim())
+}
+
+// auditLines collects the lines of an audit log.
+type auditLines struct {
+	mu   sync.Mutex
+	text bytes.Buffer
+}
+
+func (l *auditLines) Write(line []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.Write(line)
+}
+
+// take returns the lines since the last call.
+func (l *auditLines) take() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	defer l.text.Reset()
+	return l.text.String()
+}
+
+func (l *auditLines) attach(cfg *api.Config) {
+	cfg.Audit = audit.New(slog.New(slog.NewTextHandler(l, nil)), prometheus.NewRegistry())
+}
+
+func setProtection(c *client, value string) kmsg.AlterConfigsResponseResource {
+	req := &kmsg.AlterConfigsRequest{Resources: []kmsg.AlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "t",
+		Configs: []kmsg.AlterConfigsRequestResourceConfig{{Name: config.ProtectionKey, Value: &value}},
+	}}}
+	return ask[*kmsg.AlterConfigsResponse](c, req, 1).Resources[0]
+}
+
+func TestTheAuditLogTellsALiftingFromARepetition(t *testing.T) {
+	var lines auditLines
+	k := newKit(t, nil, lines.attach)
+	k.topic("t", 1)
+	c := k.dial()
+	require.Zero(t, setProtection(c, "true").ErrorCode)
+	require.Empty(t, lines.take())
+	for _, was := range []string{"true", "false"} {
+		require.Zero(t, setProtection(c, "false").ErrorCode)
+		require.Contains(t, lines.take(), "topic t, deletion.protection=false, was "+was)
+	}
+}
+
+func TestALongRefusalFitsAnOldResponse(t *testing.T) {
+	k := newKit(t, nil)
+	k.mu.Lock()
+	k.refuse = request.Refuse(request.ErrInvalidConfig, "%s", strings.Repeat("é", 20000))
+	k.mu.Unlock()
+	answer := setProtection(k.dial(), "true")
+	require.NotNil(t, answer.ErrorMessage)
+	require.Len(t, *answer.ErrorMessage, math.MaxInt16-1)
+}
+
+func TestARefusedAutomaticCreationIsNoAuditedChange(t *testing.T) {
+	var lines auditLines
+	k := newKit(t, nil, lines.attach, func(cfg *api.Config) {
+		cfg.Authorizer = authorizer.New(config.Broker{Authorizer: true, AllowIfNoACL: true}, func() (none access.Table[access.ACL]) { return none }, nil)
+		cfg.Authorizer.MarkLoaded()
+	})
+	c := k.dial()
+	require.Equal(t, []int16{0}, topicCodes(c, 12, true, "ok"))
+	require.Contains(t, lines.take(), `item="topic ok"`)
+	k.mu.Lock()
+	k.refuse = request.ErrPolicyViolation
+	k.mu.Unlock()
+	require.Equal(t, []int16{kerr.UnknownTopicOrPartition.Code}, topicCodes(c, 12, true, "no"))
+	require.Empty(t, lines.take())
 }

@@ -32,8 +32,8 @@ const (
 
 // Log is the audit log. Nil logs nothing.
 type Log struct {
-	logger                                                *slog.Logger
-	login, loginFailed, change, verify, denied, wouldDeny eventKind
+	logger                                                         *slog.Logger
+	login, loginFailed, change, lifting, verify, denied, wouldDeny eventKind
 }
 
 // eventKind is one kind of audit line, with its rate limit.
@@ -72,6 +72,7 @@ func New(logger *slog.Logger, reg prometheus.Registerer) *Log {
 		login:       of("login", "client logged in", "node logged in", slog.LevelInfo, linesPerWindowMax),
 		loginFailed: of("login_failed", "login failed", "", slog.LevelWarn, linesPerWindowMax),
 		change:      of("change", "client requested a change", "node requested a change", slog.LevelInfo, changeLinesPerWindowMax),
+		lifting:     of("change", "client requested a change", "node requested a change", slog.LevelInfo, changeLinesPerWindowMax),
 		verify:      of("verify", "client began a verification of the object store", "", slog.LevelInfo, linesPerWindowMax),
 		denied:      of("denied", "request denied", "", slog.LevelWarn, linesPerWindowMax),
 		wouldDeny:   of("would_deny", "request allowed only because of authorizer.report.only", "", slog.LevelWarn, linesPerWindowMax),
@@ -94,6 +95,14 @@ func (l *Log) Login(c Caller, mechanism string, err error) {
 func (l *Log) Change(c Caller, api, item, result string) {
 	if l != nil {
 		l.write(&l.change, c, dedupKey{}, "api", api, "item", item, "result", result)
+	}
+}
+
+// Lifting is Change for an item that switches a topic's deletion protection off. It has its own limit, so that other changes
+// cannot hide it.
+func (l *Log) Lifting(c Caller, api, item, result string) {
+	if l != nil {
+		l.write(&l.lifting, c, dedupKey{}, "api", api, "item", item, "result", result)
 	}
 }
 

@@ -39,3 +39,15 @@ func TestAFloodOfDenialsHidesNoOtherEvent(t *testing.T) {
 		require.Contains(t, out.String(), "suppressed="+strconv.Itoa(2*linesPerWindowMax+1))
 	})
 }
+
+func TestAFloodOfChangesHidesNoLifting(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var out bytes.Buffer
+		log := New(slog.New(slog.NewTextHandler(&out, nil)), prometheus.NewRegistry())
+		log.change.budget = 0
+		log.Change(Caller{}, "CreateTopics", "t", "NONE")
+		require.Empty(t, out.String())
+		log.Lifting(Caller{}, "AlterConfigs", "t", "NONE")
+		require.Contains(t, out.String(), "audit=change")
+	})
+}
