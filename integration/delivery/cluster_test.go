@@ -20,6 +20,21 @@ import (
 
 func (w *world) kill(node int32) { w.Inject(chaos.Fault{Kind: chaos.Kill, Node: node, Abrupt: true}) }
 
+// awaitInSync waits until every broker knows that all replicas of "jobs" are in the ISR.
+func (w *world) awaitInSync() {
+	req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new("jobs")}}}
+	w.AwaitMetadata() // an older image may still list a replica that has left the ISR
+	w.await("all replicas are in sync", func() bool {
+		resp, err := req.RequestWith(ctx, w.client)
+		if err != nil {
+			return false
+		}
+		partitions := kit.PartitionsOf(resp, "jobs")
+		return len(partitions) == 1 && len(partitions[0].ISR) == len(partitions[0].Replicas)
+	})
+	w.AwaitMetadata()
+}
+
 func (w *world) deleteRecords(below int64) {
 	var offsets kadm.Offsets
 	offsets.AddOffset("jobs", 0, below, -1)
@@ -117,6 +132,7 @@ func TestFollowerOfABucketTopicServesItsZone(t *testing.T) {
 
 		w.Start(follower, false)
 		require.NoError(w, w.AwaitReady(waitTimeout))
+		w.awaitInSync() // a client is only sent to a replica in the ISR
 		require.NoError(w, far.Close())
 		served := servers{}
 		client := w.connect(kgo.ClientID("zone="+kit.Zone(follower)), kgo.ShareGroup(groupID), kgo.ConsumeTopics("jobs"), kgo.WithHooks(served))
