@@ -54,6 +54,8 @@
 //
 // # Failover
 //
+// The controller takes heartbeats before other requests, so a queue of changes ends no broker's lease.
+//
 // Submit forwards to the quorum's leader (forward.go). It repeats a request only if that was not carried
 // out, or if it is idempotent. Every node watches the others' processes (liveness.go). The controller
 // fences dead brokers, and the voters replace a dead or stopping controller (succession.go). A

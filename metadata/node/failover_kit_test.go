@@ -3,7 +3,9 @@ package node_test
 import (
 	"context"
 	"fmt"
+	"path"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -29,6 +31,8 @@ type beatingNode struct {
 	id   cluster.BrokerID
 	name string
 	host *memnet.Host
+	// syncTime is how long each sync of the Raft log takes, in nanoseconds.
+	syncTime atomic.Int64
 }
 
 // trio is three beatingNodes on a fake clock and network. boss is the first controller.
@@ -66,10 +70,19 @@ func openBeating(t *testing.T, net *memnet.Net, id cluster.BrokerID) *beatingNod
 	require.NoError(t, err)
 	n.host = net.Host(n.name)
 	mesh := listenAs(t, n.host, id)
-	n.Node, err = node.Open(node.Config{FS: disktest.NewCrash(1), Dir: dir, Broker: broker, Mesh: mesh})
+	fs := disktest.NewFault(disktest.NewCrash(1), n.delayRaftSyncs)
+	n.Node, err = node.Open(node.Config{FS: fs, Dir: dir, Broker: broker, Mesh: mesh})
 	require.NoError(t, err)
 	t.Cleanup(func() { assert.NoError(t, n.Close()) })
 	return n
+}
+
+func (n *beatingNode) delayRaftSyncs(op disktest.Op) error {
+	isRaftLog, _ := path.Match(dir+"/raft/*.log", op.Name)
+	if isRaftLog && op.Kind == disktest.OpSyncData {
+		time.Sleep(time.Duration(n.syncTime.Load()))
+	}
+	return nil
 }
 
 func listenAs(t *testing.T, host *memnet.Host, id cluster.BrokerID) *peer.Mesh {

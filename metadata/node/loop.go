@@ -34,14 +34,16 @@ type pendingRequest struct {
 type requestOutcome struct {
 	result request.Result
 	err    error
-	// unconfirmed is the Raft term in which leadership must still be confirmed, or 0 if that is not needed.
-	unconfirmed uint64
+	// If barrier is set, the outcome holds only once that barrier has committed in term.
+	barrier *raftBarrier
+	term    uint64
 }
 
 // inFlightItem is a Raft proposal in flight, or a reply that waits for earlier proposals.
 type inFlightItem struct {
 	generation uint64
 	proposal   *quorum.Proposal // nil: nothing to wait for
+	barrier    *raftBarrier     // proves leadership for a request without commands; nil: no proof is needed
 	first      bool             // this is the first command of its request
 	reply      func(*image.Image) (request.Result, error)
 	call       *pendingRequest
@@ -59,9 +61,10 @@ type controllerLoop struct {
 	live             *livenessMonitor
 	handingOver      atomic.Int32 // positive while the controller's role is passing to another voter
 	barriers         *barrierBatcher
-	requests         chan *pendingRequest
-	queue            chan *inFlightItem // items for awaitProposals
-	done             chan *inFlightItem // items that awaitProposals has completed
+	heartbeats       chan *pendingRequest
+	requests         chan *pendingRequest // all requests but heartbeats
+	queue            chan *inFlightItem   // items for awaitProposals
+	done             chan *inFlightItem   // items that awaitProposals has completed
 	startBarrierDone chan startBarrierResult
 	planned          chan *controller.Plan
 	stop             chan struct{}
@@ -95,7 +98,8 @@ func startControllerLoop(
 ) *controllerLoop {
 	l := &controllerLoop{
 		ctrl: ctrl, q: q, barriers: barriers, state: s, live: live, now: now, log: log,
-		requests: make(chan *pendingRequest), queue: make(chan *inFlightItem, proposalQueueCapacity), done: make(chan *inFlightItem, proposalQueueCapacity),
+		heartbeats: make(chan *pendingRequest), requests: make(chan *pendingRequest),
+		queue: make(chan *inFlightItem, proposalQueueCapacity), done: make(chan *inFlightItem, proposalQueueCapacity),
 		planned:          make(chan *controller.Plan),
 		startBarrierDone: make(chan startBarrierResult), stop: make(chan struct{}), stopped: make(chan struct{}), activated: make(chan struct{}),
 	}
@@ -129,17 +133,30 @@ func (l *controllerLoop) run() {
 		if leadership.Count != l.leadership.Count {
 			l.onLeadershipChange(leadership)
 		}
-		requests := l.requests
+		heartbeats, requests := l.heartbeats, l.requests
 		// Only this goroutine empties done. If it took requests until queue and done were full, it would block in push for
 		// good.
 		if l.inFlight >= maxInFlightProposals {
-			requests = nil
+			heartbeats, requests = nil, nil
+		}
+		// Each command blocks this goroutine for a sync of the Raft log. Answers and heartbeats go first, or a queue of
+		// changes would outlast the brokers' leases.
+		select {
+		case it := <-l.done:
+			l.finishItem(it)
+			continue
+		case c := <-heartbeats:
+			l.handle(c)
+			continue
+		default:
 		}
 		ticks := ticker.C
 		if !l.leadership.Leader && !l.ctrl.Active() && !l.missesHeartbeats.Load() { // tick has nothing to do
 			ticks = nil
 		}
 		select {
+		case c := <-heartbeats:
+			l.handle(c)
 		case c := <-requests:
 			l.handle(c)
 		case it := <-l.done:
@@ -272,13 +289,27 @@ func (l *controllerLoop) proposeOutput(out controller.Output, c *pendingRequest)
 		it.proposal = &p
 		l.push(it)
 	}
-	switch {
-	case len(out.Commands) > 0 || c == nil:
-	case l.inFlight == 0:
-		l.answer(last)
-	default:
-		l.push(last) // the reply waits for the commands in flight (D3)
+	if len(out.Commands) > 0 || c == nil {
+		return
 	}
+	// No commit of this request shows that this node still leads, and a deposed controller would answer from stale metadata.
+	// So the reply waits for a barrier and for the commands in flight (D3). The barrier starts now, so that the waits overlap.
+	if !l.q.HasSingleMember() {
+		last.barrier = l.barriers.request(l.barrierDelay(c.req))
+	}
+	if l.inFlight == 0 {
+		l.answer(last)
+	} else {
+		l.push(last)
+	}
+}
+
+// barrierDelay returns how long req may wait for other requests to share its barrier.
+func (l *controllerLoop) barrierDelay(req request.Request) time.Duration {
+	if _, ok := req.(request.Heartbeat); ok && len(l.state.Image().Brokers()) > promptHeartbeatBrokersMax {
+		return heartbeatBarrierDelay
+	}
+	return 0
 }
 
 // fetchPartitionSizes fetches partition sizes from the brokers. It runs on its own goroutine, and gives up when the loop stops.
@@ -347,11 +378,8 @@ func (l *controllerLoop) answer(it *inFlightItem) {
 	switch {
 	case it.err == nil:
 		o.result, o.err = it.reply(l.state.Image())
-		// No commit of this request shows that this node still leads. A deposed controller would answer from stale metadata,
-		// so submit holds the answer until a barrier commits (D3).
-		if it.proposal == nil && !l.q.HasSingleMember() {
-			o.unconfirmed = l.leadership.Term
-		}
+		o.barrier = it.barrier
+		o.term = l.leadership.Term
 	case errors.Is(it.err, errEarlierChangeFailed), errors.Is(it.err, quorum.ErrNotLeader) && it.first:
 		// Submit sends the request again after this error, so nothing of it may have been committed. A refusal of a later
 		// command does not show that: the commands before it may be in the log.
@@ -365,8 +393,12 @@ func (l *controllerLoop) answer(it *inFlightItem) {
 // submit passes a request to the loop and waits for the reply. It gives up when nodeFailed is closed.
 func (l *controllerLoop) submit(ctx context.Context, req request.Request, nodeFailed <-chan struct{}) (request.Result, error) {
 	c := &pendingRequest{req: req, reply: make(chan requestOutcome, 1)}
+	inbox := l.requests
+	if _, ok := req.(request.Heartbeat); ok {
+		inbox = l.heartbeats
+	}
 	select {
-	case l.requests <- c:
+	case inbox <- c:
 	case <-ctx.Done():
 		return nil, errNoActiveController
 	case <-l.stopped:
@@ -376,11 +408,7 @@ func (l *controllerLoop) submit(ctx context.Context, req request.Request, nodeFa
 	}
 	select {
 	case o := <-c.reply:
-		var delay time.Duration
-		if _, ok := req.(request.Heartbeat); ok && len(l.state.Image().Brokers()) > promptHeartbeatBrokersMax {
-			delay = heartbeatBarrierDelay
-		}
-		if o.unconfirmed != 0 && !l.confirmLeadership(ctx, o.unconfirmed, delay, nodeFailed) {
+		if o.barrier != nil && !l.confirmLeadership(ctx, o.barrier, o.term, nodeFailed) {
 			return nil, errNoActiveController
 		}
 		return o.result, o.err
@@ -391,9 +419,8 @@ func (l *controllerLoop) submit(ctx context.Context, req request.Request, nodeFa
 	}
 }
 
-// confirmLeadership reports whether this node still leads in term. For delay, see barrierBatcher.request.
-func (l *controllerLoop) confirmLeadership(ctx context.Context, term uint64, delay time.Duration, nodeFailed <-chan struct{}) bool {
-	b := l.barriers.request(delay)
+// confirmLeadership waits for b, and reports whether it has committed in term.
+func (l *controllerLoop) confirmLeadership(ctx context.Context, b *raftBarrier, term uint64, nodeFailed <-chan struct{}) bool {
 	select {
 	case <-b.done:
 		return b.term == term

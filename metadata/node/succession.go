@@ -103,7 +103,9 @@ func (n *Node) HandOver(ctx context.Context) {
 // and reports whether they were committed before ctx ended.
 func (n *Node) pauseRequests(ctx context.Context) (resume func(), settled bool) {
 	n.loop.handingOver.Add(1)
-	return func() { n.loop.handingOver.Add(-1) }, n.loop.confirmLeadership(ctx, n.quorum.Term(), 0, n.failed)
+	term := n.quorum.Term()
+	barrier := n.loop.barriers.request(0)
+	return func() { n.loop.handingOver.Add(-1) }, n.loop.confirmLeadership(ctx, barrier, term, n.failed)
 }
 
 // StopForwarding fails the requests that wait for another node, now and from now on. A stopping
