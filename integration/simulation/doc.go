@@ -18,7 +18,7 @@
 //   - One node's disk hangs, or the controller cannot be dialled, in an otherwise whole
 //     cluster. After 6.7 s, which stands for 30 s, each replicated partition acknowledges
 //     acks=all, and a replaced leader refuses consumers.
-//   - No leader of a whole cluster moves when syncs take up to 75 ms, all disks pause
+//   - No leader of a whole cluster moves when syncs take up to 45 ms, all disks pause
 //     together, or all links refuse connections for up to 130 ms.
 //   - No leader answers OFFSET_OUT_OF_RANGE for an acknowledged offset that was not
 //     deleted.

@@ -157,7 +157,7 @@ func (e episode) disturb() {
 		func() { e.inject(Fault{Kind: pick(e.rng, Cut, CutOneWay), Node: other, Peer: node}) },
 		func() { e.around(Slow, node, upTo(e.rng, pick(e.rng, 80*time.Millisecond, time.Second))) },
 		func() { e.around(pick(e.rng, Refuse, DropControllerPort, DropBrokerPort), node, 0) },
-		func() { e.strike(pick(e.rng, e.hang(), e.slowSyncs()), node) },
+		func() { e.strike(pick(e.rng, e.hang(), e.slowSyncs(syncMax)), node) },
 		func() { e.hit(pick(e.rng, StoreDown, StoreFlaky), node) },
 		func() { e.inject(Fault{Kind: StoreSlow, Node: node, Amount: upTo(e.rng, 2*sessionTimeout)}) },
 		func() { e.inject(Fault{Kind: ClockJump, Node: node, Amount: upTo(e.rng, 6*time.Hour) - 3*time.Hour}) },

@@ -15,10 +15,12 @@ const (
 	// outageMax is how long one hung disk or undialable controller may stop writes. It is
 	// the 30 s of the default settings, scaled to the session.
 	outageMax = sessionTimeout * 10 / 3
-	// syncMax is the slowest sync that moves no leader. A heartbeat may wait for two commits of
-	// four syncs each, and must be answered within half of this short session. With the
-	// default session, that equals 340 ms.
+	// syncMax is the slowest sync of a slow disk.
 	syncMax = 75 * time.Millisecond
+	// steadySyncMax is the slowest sync that moves no leader. A busy controller takes up to 22
+	// syncs to answer a heartbeat, and must do so within half of this short session. With the
+	// default session, that equals 200 ms.
+	steadySyncMax = 45 * time.Millisecond
 	// blipMax is the longest refusal of all links that fences no broker.
 	blipMax = 130 * time.Millisecond
 )
@@ -29,8 +31,8 @@ func (e episode) hang() Fault {
 	return Fault{Kind: HangDisk, Disk: e.anyDisk(), SyncsOnly: e.rng.IntN(2) == 0}
 }
 
-func (e episode) slowSyncs() Fault {
-	return Fault{Kind: SlowDisk, Disk: pick(e.rng, AllDisks, e.anyDisk()), SyncsOnly: true, Amount: pick(e.rng, syncMax, upTo(e.rng, syncMax))}
+func (e episode) slowSyncs(limit time.Duration) Fault {
+	return Fault{Kind: SlowDisk, Disk: pick(e.rng, AllDisks, e.anyDisk()), SyncsOnly: true, Amount: pick(e.rng, limit, upTo(e.rng, limit))}
 }
 
 // strike applies the same fault to each of the nodes.
@@ -82,10 +84,14 @@ func (e episode) slowDisks() {
 		return
 	}
 	before := e.placements()
-	e.strike(e.slowSyncs(), pick(e.rng, e.nodes, []int32{e.victim()})...)
+	f := e.slowSyncs(steadySyncMax)
+	nodes := pick(e.rng, e.nodes, []int32{e.victim()})
+	e.strike(f, nodes...)
 	e.outlastSession()
 	e.expectLeaders(before, "slow syncs")
 	if e.replicas() == replicationFactor && e.rng.IntN(2) == 0 {
+		f.Amount = syncMax // an election must succeed on slower disks too
+		e.strike(f, nodes...)
 		e.inject(Fault{Kind: Kill, Node: e.activeController(), Abrupt: true})
 		e.awaitWrites()
 	}
