@@ -76,6 +76,7 @@ func RunLoss(plan Plan, cluster Losable, recorder *history.Recorder) {
 	r := newRun(plan, cluster.Successor(plan, &own), &own)
 	defer r.admin.close()
 	r.partitions = r.partitions[:len(plan.topics())]
+	r.lostReplicas = old.replicas()
 	r.addNodes(plan.Nodes)
 	r.heal(rng)
 	if r.recoverWithKills(rng) && r.settle() {

@@ -40,6 +40,8 @@ type run struct {
 	attempts    int     // of `tier recover` and `tier attach`; each has its own id
 	nodes       []int32 // the members so far
 	state       map[int32]*nodeState
+	// lostReplicas is the replication factor in the cluster that this one recovers, or 0.
+	lostReplicas int
 	// mayBeOffline is set while a partition may have lost its last leader's disk.
 	mayBeOffline bool
 	stuck        bool
@@ -258,12 +260,19 @@ func (r *run) checkISRs() (allUp bool, lack error) {
 		}
 		for _, p := range r.partitions {
 			at, _ := placementIn(m, p.name)
-			if at.Leader < 1 || len(at.Replicas) != r.replicas() || len(at.ISR) != r.replicas() {
+			if at.Leader < 1 || !r.isFullFactor(len(at.Replicas)) || len(at.ISR) != len(at.Replicas) {
 				lack = fmt.Errorf("%s has leader %d, replicas %v and ISR %v on node %d", p.name, at.Leader, at.Replicas, at.ISR, node)
 			}
 		}
 	}
 	return true, lack
+}
+
+// isFullFactor reports whether a partition with so many replicas lacks none. A recovered topic keeps its
+// replication factor if the store has a snapshot of the metadata, and otherwise gets the default.
+func (r *run) isFullFactor(replicas int) bool {
+	kept := min(r.lostReplicas, len(r.nodes))
+	return replicas == r.replicas() || kept > 0 && replicas == kept
 }
 
 func (r *run) checkQuorum() error {
