@@ -28,12 +28,14 @@ build: ## bin/strandline, one static binary
 build-table: ## bin/strandline-table, which `strandline table` runs; a Go module of its own
 	$(STATIC) $(GO) build -C table -ldflags '$(LDFLAGS)' -o '$(abspath $(BIN))-table' .
 
-# An existing binary is not rebuilt, so `make build && sudo make install` needs no Go as root.
-# Without Go, it then installs the server alone.
+# An existing server is not rebuilt, so `make build && sudo make install` needs no Go as root.
+# Only with Go is the table writer built, if it is missing or has another version.
+install: version-of = "$$($(1) 2>/dev/null | awk 'NR == 1 {print $$2}')"
+install: TABLE_MATCHES = test -x $(BIN)-table -a $(call version-of,$(BIN) version) = $(call version-of,$(BIN)-table --version)
 install: ROOT = $(DESTDIR)$(PREFIX:~/%=$(HOME)/%)
 install: ## copy what make build and make build-table made to $(DESTDIR)$(PREFIX), with man pages and completions; PREFIX is /usr/local
 	@test -x $(BIN) || $(MAKE) build
-	@test -x $(BIN)-table || ! command -v $(GO) >/dev/null || $(MAKE) build-table
+	@$(TABLE_MATCHES) || ! command -v $(GO) >/dev/null || $(MAKE) build-table
 	mkdir -p "$(ROOT)/bin"
 	install -m 755 $(BIN) "$(ROOT)/bin/strandline"
 	@if test -x $(BIN)-table; then install -m 755 $(BIN)-table "$(ROOT)/bin/strandline-table"; else echo "installed without strandline-table; make build-table builds it"; fi
