@@ -39,6 +39,7 @@ install: ## copy what make build and make build-table made to $(DESTDIR)$(PREFIX
 	mkdir -p "$(ROOT)/bin"
 	install -m 755 $(BIN) "$(ROOT)/bin/strandline"
 	@if test -x $(BIN)-table; then install -m 755 $(BIN)-table "$(ROOT)/bin/strandline-table"; else echo "installed without strandline-table; make build-table builds it"; fi
+	@test ! -x $(BIN)-table || $(TABLE_MATCHES) || echo "strandline-table has another version than strandline; run make build build-table, and install again" >&2
 	@$(call share,$(ROOT)/share) || echo "installed without man pages and completions"
 
 # share writes the man pages and shell completions to a folder.
