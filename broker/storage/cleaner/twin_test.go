@@ -165,6 +165,8 @@ func (h *history) check() {
 func (h *history) checkTimestamps() {
 	h.t.Helper()
 	left := recordsOf(h.t, h.bench.batches(h.start))
+	// The first batch may begin below the log start.
+	left = slices.DeleteFunc(left, func(r record) bool { return r.Offset < h.start })
 	newest := int64(-1)
 	for _, r := range left {
 		newest = max(newest, r.Timestamp)
@@ -186,7 +188,7 @@ func (h *history) checkTimestamps() {
 	}
 	for range 5 {
 		ts := startTime.UnixMilli() + h.rng.Int64N(h.now.Sub(startTime).Milliseconds()+60)
-		want, any := first(func(r record) bool { return r.Timestamp >= ts && r.Offset >= h.start })
+		want, any := first(func(r record) bool { return r.Timestamp >= ts })
 		got, ok, err := h.log.OffsetForTimestampFrom(ts, 0, h.log.EndOffset())
 		require.NoError(h.t, err)
 		require.Equal(h.t, any, ok, "timestamp %d", ts)
