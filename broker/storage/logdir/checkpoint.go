@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
@@ -95,8 +96,8 @@ type Checkpoint struct {
 	changes uint64 // counts the changes to offsets
 	dropped uint64 // value of changes when an entry was last removed or lowered
 
-	writing disk.Mutex // held over the write, taken before mu
-	written uint64     // value of changes at the last write; guarded by writing
+	writing disk.Mutex    // held over the write, taken before mu
+	written atomic.Uint64 // value of changes at the last write; stored under writing
 }
 
 // load reads the checkpoint file. A missing or malformed file is treated as empty.
@@ -200,9 +201,12 @@ func (f *Checkpoint) Keep(fn func(Key) bool) {
 
 // Write makes at least the given change durable. Concurrent calls share a write.
 func (f *Checkpoint) Write(changeNumber uint64) error {
+	if f.written.Load() >= changeNumber { // do not wait for the write of a later change
+		return nil
+	}
 	f.writing.Lock()
 	defer f.writing.Unlock()
-	if f.written >= changeNumber {
+	if f.written.Load() >= changeNumber {
 		return nil
 	}
 	f.mu.Lock()
@@ -216,7 +220,7 @@ func (f *Checkpoint) Write(changeNumber uint64) error {
 	if err := disk.WriteFileAtomic(f.fs, f.name, encodeOffsets(offsets)); err != nil {
 		return err
 	}
-	f.written = latest
+	f.written.Store(latest)
 	return nil
 }
 
