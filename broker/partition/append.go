@@ -68,9 +68,12 @@ func (p *Partition) afterAppend(req AppendRequest, result AppendResult, rolled b
 	if ack != nil && len(r.ISR) < r.minISR(settings) { // the ISR shrank after checkAppendAllowed
 		p.advanceWatermarksLocked(r)
 	}
-	if due && unflushed > 0 || rolled {
+	switch {
+	case due && unflushed > 0:
 		p.markFlushDueLocked(!req.FlushLater)
-	} else {
+	case rolled:
+		p.requestFlushLocked()
+	default:
 		p.syncEarlyLocked(len(req.Records))
 	}
 	if err := p.checkOnline(); err != nil { // went offline after the write

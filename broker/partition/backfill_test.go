@@ -59,7 +59,7 @@ func TestBackfillCopiesFromTheLogStart(t *testing.T) {
 		require.False(t, f.p.log.Compacted())
 		require.EqualValues(t, 20, f.append(f.batch(10, idempotent(7, 0, 20))).BaseOffset, "a retried batch is recognised")
 
-		removed, _, err := f.p.TrimLocal(30)
+		removed, _, err := f.p.TrimLocal(t.Context(), 30)
 		require.NoError(t, err)
 		require.Zero(t, removed, "a tier that is off takes no segment's place")
 	}
@@ -100,7 +100,7 @@ func TestBackfillKeepsTransactionsAborted(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, want, 2)
 	f.remote.publish(t, f.p, f.p.Status().Segments[0])
-	removed, _, err := f.p.TrimLocal(3)
+	removed, _, err := f.p.TrimLocal(t.Context(), 3)
 	require.NoError(t, err)
 	require.Equal(t, 1, removed)
 

@@ -48,7 +48,7 @@ func BenchmarkAppend(b *testing.B) {
 				}
 				if (i+1)*size%(256<<20) < size {
 					f.p.publishLogStart(f.p.LogEndOffset())
-					if _, _, err := f.p.TrimLocal(f.p.LogEndOffset()); err != nil {
+					if _, _, err := f.p.TrimLocal(b.Context(), f.p.LogEndOffset()); err != nil {
 						b.Fatal(err)
 					}
 					if _, err := f.p.log.DeleteExpiredFiles(f.now.AddDate(1, 0, 0)); err != nil {

@@ -17,16 +17,15 @@
 // It is held during the file write. mu guards the watermarks, the waiters and the
 // pending acks, and is never held over I/O. A consumer's read takes neither; it loads
 // role, settings and offsets atomically. structure serialises the rare operations
-// that remove, truncate or replace segments, so a rewrite can wait for the disk
+// that remove, truncate or replace segments, so a rewrite or trim can wait for the disk
 // without blocking appends. startMu orders writes of the log start checkpoint
 // with truncations. Order: startMu, structure, writeMu, mu. Reads of files also share the
 // lock moving, which a move or a truncation takes alone.
 //
 // # Goroutines
 //
-// One flusher while a sync is due, an early one included. It also persists a
-// follower's log start offset. It ends by itself
-// when nothing waits, and Close waits for it. No other.
+// One flusher while a sync is due, an early one included. One more while a follower
+// persists its leader's log start offset. Both end by themselves, and Close waits for them.
 //
 // # Periodic duties
 //
@@ -78,6 +77,8 @@
 //   - P20 The leader of any other topic ends all open mirrored transactions before it serves.
 //   - P21 (A3, A4) A replica of a followed or frozen topic writes nothing to its log. It takes its start and
 //     end from the catalog, and a follower serves only up to its leader's high watermark.
+//   - P22 A write waits for a sync only for the topic's flush settings, P13, an election, a truncation, the end of
+//     a move between log directories, a lack of descriptors, or a disk that is several segments behind.
 //
 // # Errors
 //

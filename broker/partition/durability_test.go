@@ -261,7 +261,7 @@ func (f *fixture) exercise() int {
 		}
 		if i == 5 {
 			_, _ = f.p.AdvanceLogStart(context.Background(), 4)
-			_, _, _ = f.p.TrimLocal(4)
+			_, _, _ = f.p.TrimLocal(f.t.Context(), 4)
 		}
 	}
 	return acked

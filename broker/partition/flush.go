@@ -1,7 +1,7 @@
 package partition
 
 import (
-	"cmp"
+	"context"
 	"errors"
 )
 
@@ -93,13 +93,10 @@ func (p *Partition) runFlusher() {
 		p.mu.Lock()
 		p.mu.flushAgain, p.mu.unsyncedBytes = false, 0
 		p.mu.Unlock()
-		err := p.flushOnce()
+		err := p.flushOnce(p.ctx)
 		p.advanceWatermarks()
 		if err == nil {
 			p.offerSealedForUpload()
-		}
-		if err == nil || errors.Is(err, ErrDiskFull) { // a full disk must not stop a deletion
-			err = cmp.Or(p.adoptLeaderLogStart(), err)
 		}
 		p.mu.Lock()
 		if err != nil {
@@ -118,15 +115,25 @@ func (p *Partition) runFlusher() {
 	}
 }
 
-func (p *Partition) flushOnce() error {
+// flushBeforeDeletion syncs the log on the caller's goroutine. It ignores a sync that fails on a full disk, because
+// the deletion frees space.
+func (p *Partition) flushBeforeDeletion(ctx context.Context) error {
+	if err := p.flushOnce(ctx); err != nil && !errors.Is(err, ErrDiskFull) {
+		return err
+	}
+	p.advanceWatermarks()
+	return nil
+}
+
+func (p *Partition) flushOnce(ctx context.Context) error {
 	if p.cfg.FlushSlots != nil {
 		slots := p.cfg.FlushSlots()
 		select {
 		case slots <- struct{}{}:
 			defer func() { <-slots }()
-		case <-p.ctx.Done():
-			return p.ctx.Err()
+		case <-ctx.Done():
+			return ctx.Err()
 		}
 	}
-	return p.handleLogError(p.log.Flush(p.ctx))
+	return p.handleLogError(p.log.Flush(ctx))
 }

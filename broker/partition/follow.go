@@ -36,6 +36,9 @@ type Fetched struct {
 	LogStartOffset  cluster.Offset
 	TombstonesBelow cluster.Offset // the leader may have removed tombstones below this offset
 	Boundaries      []Boundary     // where the leader's segments start; earlier releases send none
+	// OnLogStart, if set, is called after an attempt to persist a higher LogStartOffset in the background. After
+	// success, FetchPosition has the new offset. It must not block. A later response's callback replaces this one.
+	OnLogStart func(error)
 }
 
 // FetchPosition returns the position for the follower's next fetch, or false unless the replica is online and follows a
@@ -57,7 +60,7 @@ func (p *Partition) FetchPosition() (FetchPosition, bool) {
 }
 
 func (p *Partition) fetchPositionNeedsSync(b readBounds) bool {
-	return syncsEveryAppend(p.settings.Load()) && p.log.FlushedOffset() < b.end || cluster.Offset(p.leaderStart.Load()) > b.start
+	return syncsEveryAppend(p.settings.Load()) && p.log.FlushedOffset() < b.end
 }
 
 // AwaitSynced blocks until the follower's fetch position is durable; call it when FetchPosition.Unsynced is set. AppendFetched
@@ -218,12 +221,10 @@ func (p *Partition) writeFetched(f Fetched) error {
 	p.mu.leaderMark = min(f.HighWatermark, end)
 	p.refreshLogEndLocked(p.role.Load())
 	unflushed := int64(end - p.log.FlushedOffset())
-	switch start := min(f.LogStartOffset, end); {
-	case start > p.log.StartOffset():
-		// Only note the offset here; the flusher publishes it once it is durable. The next fetch reports the published
-		// offset, and the leader answers DeleteRecords on that report (P9).
-		p.leaderStart.Store(int64(start))
-		p.requestFlushLocked()
+	if start := min(f.LogStartOffset, end); start > p.log.StartOffset() {
+		p.followLogStartLocked(start, f.OnLogStart)
+	}
+	switch {
 	case rolled || unflushed > 0 && (syncsEveryAppend(settings) || unflushed >= settings.FlushMessages):
 		p.requestFlushLocked()
 	case err == nil:
@@ -248,24 +249,4 @@ func (p *Partition) writeReplicated(batches []byte, boundaries []Boundary) (roll
 		return rolled, p.wrap(ErrCorruptBatch, err)
 	}
 	return rolled, p.handleLogError(err)
-}
-
-// adoptLeaderLogStart persists and then publishes the log start offset received from the leader. The flusher calls it. If it fails,
-// the next fetch response triggers another attempt.
-func (p *Partition) adoptLeaderLogStart() error {
-	if p.leaderStart.Load() == 0 {
-		return nil
-	}
-	p.startMu.Lock()
-	defer p.startMu.Unlock()
-	// Load it again under startMu. A truncation may have cleared it meanwhile, and the old value may lie past the new log
-	// end.
-	to := p.leaderStart.Load()
-	// A fetch may store a higher offset during the write. Clearing without a comparison would drop that one.
-	defer p.leaderStart.CompareAndSwap(to, 0)
-	if err := p.checkpointLogStart(p.ctx, cluster.Offset(to)); err != nil {
-		return err
-	}
-	p.publishLogStart(cluster.Offset(to))
-	return nil
 }

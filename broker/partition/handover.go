@@ -6,10 +6,10 @@ import "strandline/internal/cluster"
 // soon as the segment is flushed (I6). The archiver then calls Archivable and uploads on its own goroutines, so a slow
 // object store never delays the flusher.
 func (p *Partition) offerSealedForUpload() {
-	base := p.log.ActiveBase()
-	if p.cfg.OnOffer == nil || p.log.FlushedOffset() < base || !p.settings.Load().Tiered {
+	if p.cfg.OnOffer == nil || !p.settings.Load().Tiered {
 		return
 	}
+	base := p.log.log.Load().SegmentBase(p.log.FlushedOffset()) // a busy log may have rolled again since the sync
 	if p.offered.Swap(int64(base)) != int64(base) {
 		p.cfg.OnOffer()
 	}

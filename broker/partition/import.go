@@ -1,6 +1,10 @@
 package partition
 
-import "strandline/internal/cluster"
+import (
+	"context"
+
+	"strandline/internal/cluster"
+)
 
 // CompactedBelow returns the end of the offsets that local compaction may have changed, on this replica or, as far as it
 // knows, on another. All offsets below it must be uploaded from a single replica; that upload is called an import.
@@ -45,7 +49,7 @@ func (p *Partition) mayNeedFullUpload() bool {
 
 // TrimBelowFloor seals and removes the local segments that start within the range compacted in the remote tier (P16),
 // because they may hold values that were erased there. It takes no lock if there is nothing to do.
-func (p *Partition) TrimBelowFloor() (removed int, bytes int64, err error) {
+func (p *Partition) TrimBelowFloor(ctx context.Context) (removed int, bytes int64, err error) {
 	floor, log := p.remoteOnlyEndOffset(), p.log.log.Load()
 	if floor <= log.SegmentBase(0) || p.attached() || p.checkOnline() != nil {
 		return 0, 0, nil
@@ -63,5 +67,5 @@ func (p *Partition) TrimBelowFloor() (removed int, bytes int64, err error) {
 	if below == cluster.NoOffset {
 		return 0, 0, err
 	}
-	return p.TrimLocal(below)
+	return p.TrimLocal(ctx, below)
 }

@@ -24,7 +24,7 @@ func (f *fixture) fetch(offset, tombstonesBelow cluster.Offset) {
 // trimBelowFloor returns the local start after the housekeeping has run twice.
 func (f *fixture) trimBelowFloor() cluster.Offset {
 	for range 2 {
-		_, _, err := f.p.TrimBelowFloor()
+		_, _, err := f.p.TrimBelowFloor(f.t.Context())
 		require.NoError(f.t, err)
 		f.p.flushers.Wait()
 	}
@@ -70,7 +70,7 @@ func TestLogThatLostTombstonesIsNeverJoinedToOlderValues(t *testing.T) {
 	}
 	f.publishOthers(t, 1, 1)
 	f.remote.floor = 10
-	removed, _, err := f.p.TrimLocal(20)
+	removed, _, err := f.p.TrimLocal(t.Context(), 20)
 	require.NoError(t, err)
 	require.Zero(t, removed)
 	require.Zero(t, f.p.firstLocalReadOffset(), "it serves its own log, and may have to import it")
@@ -83,7 +83,7 @@ func TestLogThatLostTombstonesIsNeverJoinedToOlderValues(t *testing.T) {
 func TestShortReplicaSkipsNothingDuringAnImport(t *testing.T) {
 	f := tieredLog(t, 1, 1)
 	f.publishOthers(t, 1)
-	_, _, err := f.p.TrimLocal(10)
+	_, _, err := f.p.TrimLocal(t.Context(), 10)
 	require.NoError(t, err)
 	f.remote.end, f.remote.batches, f.remote.importing = 0, nil, true
 	_, err = f.read(consumer(0))

@@ -96,12 +96,10 @@ func (p *Partition) advanceLogStart(ctx context.Context, r *role, to cluster.Off
 		return cluster.NoOffset, err
 	}
 	if p.log.FlushedOffset() < to {
-		// Ignore a sync that fails on a full disk, because this deletion frees space. If a power loss then leaves the log end
-		// below the log start offset, the log reopens empty at that offset.
-		if err := p.handleLogError(p.log.Flush(ctx)); err != nil && !errors.Is(err, ErrDiskFull) {
+		// If a full disk prevents the sync and a power loss follows, the log reopens empty at the log start offset.
+		if err := p.flushBeforeDeletion(ctx); err != nil {
 			return cluster.NoOffset, err
 		}
-		p.advanceWatermarks()
 	}
 	if p.tiered() {
 		base, err := p.BatchBase(to)
@@ -264,23 +262,6 @@ func (p *Partition) afterRoll(rolled bool, err error) error {
 		p.FlushSoon()
 	}
 	return nil
-}
-
-// TrimLocal removes the local segments that end at or below the given offset. It removes only records that are below
-// LogStartOffset or below the last published RemoteEndOffset (P4).
-func (p *Partition) TrimLocal(below cluster.Offset) (removed int, bytes int64, err error) {
-	p.structure.Lock()
-	defer p.structure.Unlock()
-	p.writeMu.Lock()
-	defer p.writeMu.Unlock()
-	if err := p.checkOnline(); err != nil {
-		return 0, 0, err
-	}
-	removed, bytes, err = p.log.DeleteSealedBelow(min(below, p.localDeletionLimit()))
-	if removed > 0 {
-		p.cfg.OnChange()
-	}
-	return removed, bytes, p.handleLogError(err)
 }
 
 // Sweep deletes files whose deletion delay has passed and expires idle producers. It returns the earliest time at which

@@ -166,7 +166,7 @@ func TestMirrorFindsItsLastRecordInEitherTier(t *testing.T) {
 	require.NoError(t, f.p.Roll())
 	f.p.flushers.Wait()
 	f.remote.publish(t, f.p, f.p.Status().Segments[0])
-	removed, _, _ := f.p.TrimLocal(13)
+	removed, _, _ := f.p.TrimLocal(t.Context(), 13)
 	require.Equal(t, 1, removed)
 	mustCopy(t, w, sourceBatch(500, 3).AppendWithoutRecords(nil), sourceBatch(1<<40, 3).AppendWithoutRecords(nil))
 	require.EqualValues(t, 10, last().BaseOffset())

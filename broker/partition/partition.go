@@ -87,7 +87,7 @@ type Partition struct {
 	role     atomic.Pointer[role]
 	settings atomic.Pointer[config.Topic]
 	offline  atomic.Pointer[offlineError]
-	offered  atomic.Int64 // base offset of the active segment when OnOffer was last called
+	offered  atomic.Int64 // end of the sealed, flushed segments when OnOffer was last called
 
 	// These offsets are written under mu and read without a lock. Write highWatermark first and read lastStable first, so
 	// that readers never see lastStable above highWatermark (P1).
@@ -96,8 +96,6 @@ type Partition struct {
 	// nextStart is the log start offset that is being published, or 0.
 	nextStart atomic.Int64
 
-	// leaderStart is a leader's log start offset that the flusher has yet to persist, or 0.
-	leaderStart atomic.Int64
 	// compactedUntil is the log end offset at which local compaction was switched off, or 0.
 	compactedUntil atomic.Int64
 	// checkpointCap caps the checkpointed offsets while the log is being truncated.
@@ -131,6 +129,7 @@ type Partition struct {
 		roleWaiters              map[*Waiter]struct{} // nil until the first role waiter is added
 		sync                     isrTracker           // the followers' progress; used only by a leader
 		leaderMark               cluster.Offset       // on a follower: the leader's high watermark, capped at the log end
+		leaderStart              leaderLogStart       // used only by a follower
 		references               bundleReferenceTable // where recent batches lie in bundles; used only by a leader
 		// end is the log end offset up to which txns is current.
 		end  cluster.Offset

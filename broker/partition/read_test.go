@@ -47,7 +47,7 @@ func TestMoreAtTheEndOfTheTier(t *testing.T) {
 	f.p.flushers.Wait()
 	segments, _ := f.p.Archivable(0)
 	f.remote.publish(t, f.p, segments[0])
-	_, _, err := f.p.TrimLocal(100)
+	_, _, err := f.p.TrimLocal(t.Context(), 100)
 	require.NoError(t, err)
 
 	require.True(t, f.hasMore(consumer(0)), "the local log follows")

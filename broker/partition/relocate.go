@@ -69,10 +69,6 @@ func (c *currentLog) Roll() (bool, error) { return c.log.Load().Roll() }
 
 func (c *currentLog) RollIfDue(now time.Time) (bool, error) { return c.log.Load().RollIfDue(now) }
 
-func (c *currentLog) DeleteSealedBelow(o cluster.Offset) (int, int64, error) {
-	return c.log.Load().DeleteSealedBelow(o)
-}
-
 func (c *currentLog) Close(clean bool) error { return c.log.Load().Close(clean) }
 
 // Read and the methods below use files concurrently with appends, so they block moves of the log.

@@ -61,7 +61,7 @@ func TestReadersNeverSeeSeam(t *testing.T) {
 			segments, _ := f.p.Archivable(end)
 			for _, s := range segments {
 				f.remote.publish(t, f.p, s)
-				if _, _, err := f.p.TrimLocal(s.Next); err != nil {
+				if _, _, err := f.p.TrimLocal(t.Context(), s.Next); err != nil {
 					t.Error(err)
 					return
 				}
@@ -243,7 +243,7 @@ func TestSlowRemoteReadTimesOut(t *testing.T) {
 	f.p.flushers.Wait()
 	segments, _ := f.p.Archivable(0)
 	f.remote.publish(t, f.p, segments[0])
-	_, _, err := f.p.TrimLocal(100)
+	_, _, err := f.p.TrimLocal(t.Context(), 100)
 	require.NoError(t, err)
 
 	f.remote.hold = make(chan struct{})

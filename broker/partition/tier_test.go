@@ -88,7 +88,7 @@ func TestFollowerTrimsOnlyWhatTheTierHas(t *testing.T) {
 		f := tieredLog(t, epochs...)
 		require.NoError(t, f.ledBy(2, 5))
 		f.publishOthers(t, 1, 3, 3)
-		removed, _, err := f.p.TrimLocal(40)
+		removed, _, err := f.p.TrimLocal(t.Context(), 40)
 		require.NoError(t, err)
 		require.Equal(t, want, removed)
 	}

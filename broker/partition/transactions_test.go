@@ -206,7 +206,7 @@ func TestOpenTransactionOutlivesItsRecordsAndExpiry(t *testing.T) {
 	f.p.flushers.Wait()
 	_, err := f.p.DeleteRecords(t.Context(), 2)
 	require.NoError(t, err)
-	_, _, err = f.p.TrimLocal(2)
+	_, _, err = f.p.TrimLocal(t.Context(), 2)
 	require.NoError(t, err)
 	f.pass(1000 * time.Hour)
 	sweep(t, f.p)

@@ -112,7 +112,7 @@ func run(f *fixture, d *datadriven.TestData) (string, error) {
 	case "publish":
 		return scriptPublish(f, arg("count", 1000)), nil
 	case "trim":
-		n, _, err := f.p.TrimLocal(cluster.Offset(arg("below", 0)))
+		n, _, err := f.p.TrimLocal(ctx, cluster.Offset(arg("below", 0)))
 		return fmt.Sprintf("%d segments\n", n) + f.state(), err
 	case "after":
 		d, err := time.ParseDuration(d.CmdArgs[0].Key)

@@ -40,11 +40,10 @@ func (p *Partition) TrimWithinSegment(ctx context.Context, below cluster.Offset,
 			return 0, err
 		}
 	}
-	// Sync to write the producer snapshot. Ignore a full disk, because this trim frees space.
-	if err := p.handleLogError(p.log.Flush(ctx)); err != nil && !errors.Is(err, ErrDiskFull) {
+	if err := p.flushBeforeDeletion(ctx); err != nil { // only a synced segment can be rewritten
 		return 0, err
 	}
-	if removed, bytes, err := p.TrimLocal(below); removed > 0 || err != nil {
+	if removed, bytes, err := p.TrimLocal(ctx, below); removed > 0 || err != nil {
 		return bytes, err
 	}
 	if err := p.rewriteFirstSegmentFrom(below); err != nil {

@@ -86,7 +86,7 @@ func (s *storm) step(m *member) {
 	case n < 99:
 		require.NoError(s.t, m.log.Flush(s.t.Context()))
 		m.checkpoint()
-		_, _, err := m.TrimLocal(m.LogStartOffset())
+		_, _, err := m.TrimLocal(m.ctx, m.LogStartOffset())
 		require.NoError(s.t, err)
 	case s.rng.IntN(3) == 0:
 		s.restart(m, disktest.NewCrash(1), Checkpoints{}, false)

@@ -192,6 +192,7 @@ func (c *trio) tellAll() {
 func (c *trio) ask(m *member, maxBytes int) {
 	m.arrive = nil
 	require.NoError(c.t, m.AwaitSynced(c.t.Context()))
+	m.flushers.Wait() // for the log start offset
 	at, ok := m.FetchPosition()
 	if !ok {
 		return
@@ -212,7 +213,7 @@ func (c *trio) ask(m *member, maxBytes int) {
 		case r.Diverging != nil:
 			return m.TruncateToLeader(at.LeaderEpoch, *r.Diverging)
 		}
-		return m.AppendFetched(Fetched{at.LeaderEpoch, at.Offset, records, r.HighWatermark, r.LogStartOffset, r.TombstonesBelow, r.Boundaries})
+		return m.AppendFetched(Fetched{at.LeaderEpoch, at.Offset, records, r.HighWatermark, r.LogStartOffset, r.TombstonesBelow, r.Boundaries, nil})
 	}
 }
 

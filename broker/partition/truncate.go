@@ -185,7 +185,7 @@ func (p *Partition) runTruncation(ceiling Checkpoints, change func(*locallog.Log
 			return fmt.Errorf("%s: lower the checkpoints: %w", p.name, err)
 		}
 	}
-	p.leaderStart.Store(0)
+	p.takeLeaderLogStart() // it may lie past the new log end
 	// The watermarks drop before the log does, so that they never lie past its end (P1).
 	p.lowerWatermarks(ceiling.HighWatermark)
 	p.log.moving.Lock()

@@ -179,7 +179,7 @@ func TestIncompleteReplicaStaysLostUntilTheControllerKnows(t *testing.T) {
 		n := newIdle(t, self, peer)
 		n.change("no folder", 0)
 		_, _ = n.get(n.tp.Topic, 0).AdvanceLogStart(t.Context(), 10)
-		_, _, err := n.get(n.tp.Topic, 0).TrimLocal(10)
+		_, _, err := n.get(n.tp.Topic, 0).TrimLocal(t.Context(), 10)
 		require.ErrorIs(t, err, partition.ErrStorage)
 		n.recordLost(cluster.NoBroker, command.Copy{Broker: self, Dir: n.m.dirs[0].ID})
 		_, incomplete := n.m.unreportedDirs()

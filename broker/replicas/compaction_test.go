@@ -309,7 +309,7 @@ func TestCompactionAndMoves(t *testing.T) {
 				p := n.get(topic, 0)
 				_, err := p.DeleteRecords(context.Background(), p.HighWatermark()-10)
 				require.NoError(t, err)
-				_, _, err = p.TrimLocal(p.LogStartOffset())
+				_, _, err = p.TrimLocal(t.Context(), p.LogStartOffset())
 				require.NoError(t, err)
 			}
 		}

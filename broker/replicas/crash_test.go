@@ -115,7 +115,7 @@ func workload(t *testing.T, l *lossy) {
 			start, err := p.DeleteRecords(context.Background(), cluster.Offset(rng.Int64N(int64(p.HighWatermark())+1)))
 			require.NoError(t, err)
 			l.tell(func(told promises) { told.starts[tp] = max(told.starts[tp], start) })
-			if _, _, err := p.TrimLocal(start); err != nil {
+			if _, _, err := p.TrimLocal(t.Context(), start); err != nil {
 				t.Fatal(err)
 			}
 		case 1:

@@ -98,7 +98,7 @@ func TestLostFirstSegment(t *testing.T) {
 	trim := func(t *testing.T, n *node, topic cluster.TopicID) {
 		_, err := n.get(topic, 0).AdvanceLogStart(t.Context(), 10)
 		require.NoError(t, err)
-		removed, _, err := n.get(topic, 0).TrimLocal(10)
+		removed, _, err := n.get(topic, 0).TrimLocal(t.Context(), 10)
 		require.NoError(t, err)
 		require.Equal(t, 1, removed)
 	}

@@ -134,7 +134,7 @@ func (m *Manager) maintainReplica(r *replica) time.Time {
 	if err == nil || errors.Is(err, partition.ErrDiskFull) {
 		err = cmp.Or(m.trimRemotelyCompactedSegments(r), err)
 	}
-	if err == nil || r.p.LogState().Offline != nil {
+	if err == nil || m.ctx.Err() != nil || r.p.LogState().Offline != nil {
 		return next
 	}
 	if !errors.Is(err, partition.ErrStorage) && !errors.Is(err, partition.ErrDiskFull) {
@@ -146,7 +146,7 @@ func (m *Manager) maintainReplica(r *replica) time.Time {
 // trimRemotelyCompactedSegments removes the local segments whose offsets were compacted in the remote tier. It does not wait for the next
 // retention pass, because they may hold values that must be erased.
 func (m *Manager) trimRemotelyCompactedSegments(r *replica) error {
-	removed, bytes, err := r.p.TrimBelowFloor()
+	removed, bytes, err := r.p.TrimBelowFloor(m.ctx)
 	m.Retention.countRemoved(r, removed, bytes, cleaner.ReasonCompactedRemotely)
 	return err
 }

@@ -127,7 +127,7 @@ func (t *Retention) applyToReplica(ctx context.Context, r *replica, verifyRemote
 		if verifyRemote && t.recheck != nil && r.p.Settings().Tiered {
 			t.recheck(ctx, r.TopicPartition(), r.p.LocalLogStartOffset(), plan.TrimBelow)
 		}
-		removed, bytes, err := r.p.TrimLocal(plan.TrimBelow)
+		removed, bytes, err := r.p.TrimLocal(ctx, plan.TrimBelow)
 		t.countRemoved(r, removed, bytes, plan.Removals[0].Reason)
 		if err != nil {
 			return plan, err

@@ -370,7 +370,7 @@ func (s *Space) evictableSegments(hosted []*replica) []evictableSegment {
 }
 
 func (s *Space) evictSegment(l evictableSegment) {
-	removed, bytes, err := l.r.p.TrimLocal(l.removal.Segment.Next)
+	removed, bytes, err := l.r.p.TrimLocal(context.Background(), l.removal.Segment.Next)
 	if err == nil {
 		err = l.r.p.PurgeDeletedFiles()
 	}

@@ -46,7 +46,8 @@
 //	R3  A partition that found no room in a response comes first in the next. While there
 //	    is room, a partition yields at least one batch of any size.
 //	R4  A position acknowledges the records before it. It is sent only once they are as
-//	    durable as the topic demands.
+//	    durable as the topic demands. It never waits for a new log start offset: the
+//	    position is sent again once that offset is durable.
 //	R5  Only a follower below the leader's high watermark waits for a throttle. The high
 //	    watermark does not wait for such a follower, so no acknowledgement is delayed.
 package replication

@@ -48,6 +48,7 @@ type fetcher struct {
 	mu    sync.Mutex
 	link  *frameConn  // nil: not connected; only the loop writes it
 	inbox []*follower // followers that are ready to fetch, or have been cancelled
+	stale []*follower // followers whose positions must be sent again
 }
 
 func (m *Manager) startFetcher(source FetchSource) *fetcher {
@@ -69,6 +70,18 @@ func (f *fetcher) enqueue(p *follower) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.inbox = append(f.inbox, p)
+	f.wakeLocked()
+}
+
+// resendPosition has the loop tell the leader a follower's new log start offset. Any goroutine may call it.
+func (f *fetcher) resendPosition(p *follower) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.stale = append(f.stale, p)
+	f.wakeLocked()
+}
+
+func (f *fetcher) wakeLocked() {
 	chans.Signal(f.signal)
 	if f.link != nil {
 		f.link.wake()
@@ -198,8 +211,8 @@ func (f *fetcher) fetchOnce() error {
 
 func (f *fetcher) drainFollowerInbox() {
 	f.mu.Lock()
-	inbox := f.inbox
-	f.inbox = nil
+	inbox, stale := f.inbox, f.stale
+	f.inbox, f.stale = nil, nil
 	select {
 	case <-f.signal:
 	default:
@@ -214,6 +227,23 @@ func (f *fetcher) drainFollowerInbox() {
 			f.req.ForgottenTopics = append(f.req.ForgottenTopics, kmsg.FetchRequestForgottenTopic{TopicID: p.tp.Topic, Partitions: []int32{p.tp.Partition}})
 		}
 	}
+	for _, p := range stale {
+		f.renewRequestedPosition(p)
+	}
+}
+
+// renewRequestedPosition replaces a position that the leader holds. A follower in another state is about to send one
+// anyway. If that has an old log start offset, the leader answers at once, and the next position has the new one.
+func (f *fetcher) renewRequestedPosition(p *follower) {
+	if f.parts[p.tp] != p || p.state != stateRequested {
+		return
+	}
+	if err := p.refreshPosition(); err != nil || p.position.Unsynced {
+		p.state = stateBusy
+		f.m.wg.Go(func() { p.returnToFetchLoop(err) })
+		return
+	}
+	f.queueForFetch(p)
 }
 
 // defaultPartitionsPerFetchMax bounds the partitions of one request. Each has up to two tagged fields,

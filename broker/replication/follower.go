@@ -94,6 +94,9 @@ func (p *follower) apply(a *partitionResponse) (err error) {
 	case p.ctx.Err() != nil:
 		err = errNotFollowing
 	case a.refusal == nil && a.diverging == nil:
+		if a.LogStartOffset > p.position.LogStartOffset {
+			a.OnLogStart = p.onLogStart
+		}
 		began := time.Now()
 		err = p.replica.AppendFetched(a.Fetched)
 		p.slow = time.Since(began) > slowAppendThreshold
@@ -120,6 +123,18 @@ func (p *follower) apply(a *partitionResponse) (err error) {
 		p.retry = retryBackoff{}
 	}
 	return nil
+}
+
+// onLogStart is partition.Fetched.OnLogStart. After a failure it sends the old position again, so that even an idle
+// leader repeats its log start offset.
+func (p *follower) onLogStart(err error) {
+	f := p.fetcher
+	if err == nil {
+		f.resendPosition(p)
+		return
+	}
+	f.m.metrics.partitionErrors.Inc()
+	time.AfterFunc(f.m.cfg.Backoff, func() { f.resendPosition(p) })
 }
 
 // needsNewPosition reports whether the leader omits this partition until the follower sends a new fetch offset (R2). It ignores

@@ -37,11 +37,12 @@ type world struct {
 
 type broker struct {
 	*Manager
-	w        *world
-	host     *memnet.Host
-	fs       disk.FS
-	registry *prometheus.Registry
-	log      logBuffer
+	w          *world
+	host       *memnet.Host
+	fs         disk.FS
+	registry   *prometheus.Registry
+	log        logBuffer
+	checkpoint partition.LogStartCheckpoint // of new replicas
 }
 
 type logBuffer struct {
@@ -141,7 +142,15 @@ func (b *broker) open(index int32) *replica {
 	require.NoError(b.w, disk.EnsureDir(b.fs, dir))
 	log, err := locallog.Open(locallog.Config{FS: b.fs, Dir: dir, Partition: dir, Settings: partition.LogSettings(settings), LogStart: cluster.NoOffset})
 	require.NoError(b.w, err)
-	p := partition.New(partition.Config{TopicPartition: tp, Topic: "t", Self: b.cfg.Self, Settings: settings, Log: log, HighWatermark: cluster.NoOffset})
+	p := partition.New(partition.Config{
+		TopicPartition: tp,
+		Topic:          "t",
+		Self:           b.cfg.Self,
+		Settings:       settings,
+		Log:            log,
+		HighWatermark:  cluster.NoOffset,
+		Checkpoint:     b.checkpoint,
+	})
 	b.w.Cleanup(func() { _ = p.Close(false) })
 	return &replica{Partition: p, b: b}
 }

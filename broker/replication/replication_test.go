@@ -98,6 +98,48 @@ func TestAFollowerAdoptsTheLogStart(t *testing.T) {
 	})
 }
 
+// heldCheckpoint takes the result of each write from the channel.
+type heldCheckpoint chan error
+
+func (c heldCheckpoint) Persist(ctx context.Context, _ cluster.TopicPartition, _ cluster.Offset) error {
+	select {
+	case err := <-c:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func TestAFollowerFetchesWhileItPersistsTheLogStart(t *testing.T) {
+	simulate(t, nil, func(w *world) {
+		checkpoint := make(heldCheckpoint)
+		w.two.checkpoint = checkpoint
+		leader, follower := w.pair(0, nil)
+		leader.write(10)
+		deleted := make(chan error, 1)
+		go func() {
+			_, err := leader.DeleteRecords(w.Context(), 1)
+			deleted <- err
+		}()
+		pass(time.Second)
+		leader.write(10)
+		require.True(w, leader.committed())
+		fetches := w.two.counted("fetches")
+		pass(time.Second)
+		require.LessOrEqual(w, w.two.counted("fetches")-fetches, 4, "the old log start offset causes no polling")
+
+		checkpoint <- partition.ErrDiskFull
+		pass(2 * time.Second)
+		require.Empty(w, deleted, "the offset is not durable on the follower (P9)")
+		require.Zero(w, follower.LogStartOffset())
+
+		checkpoint <- nil // the follower tries again, although the leader is idle
+		synctest.Wait()
+		require.Len(w, deleted, 1)
+		require.NoError(w, <-deleted)
+	})
+}
+
 func TestTroubleStaysWithItsPartition(t *testing.T) {
 	until := func(repaired chan struct{}, err error) error {
 		select {

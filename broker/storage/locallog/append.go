@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"strandline/broker/storage/recordbatch"
@@ -225,11 +226,9 @@ func (l *Log) RollIfDue(now time.Time) (bool, error) {
 	return l.Roll()
 }
 
-// roll begins a new segment at base. The new files' names are durable before any
-// append to them.
+// roll begins a new segment at base. It leaves the sync of the new files' names to whatever relies on them (L13).
 func (l *Log) roll(base cluster.Offset) error {
-	s := l.segments.Load()
-	old := s.active()
+	old := l.active()
 	if err := l.flushIfManyUnsynced(); err != nil {
 		return err
 	}
@@ -244,14 +243,7 @@ func (l *Log) roll(base cluster.Offset) error {
 		return l.classifyWriteError("roll: create segment", err)
 	}
 	fresh.CloseFile() // an idle log also rolls, and must not keep the file open
-	if err := l.config.FS.SyncDir(l.config.Dir); err != nil {
-		if disk.IsOutOfDescriptors(err) {
-			return errors.Join(l.classifyWriteError("roll: sync folder", err), l.removeFiles(fresh, time.Time{}))
-		}
-		return l.fail("roll: sync folder", err)
-	}
 	l.runTestHook(StepRoll)
-	segs := append([]*segment.Segment(nil), s.list...)
 	if err := old.Seal(base); err != nil {
 		return l.fail("roll: seal", err)
 	}
@@ -259,8 +251,9 @@ func (l *Log) roll(base cluster.Offset) error {
 	snapshot := l.producers.Snapshot()
 	l.mu.Lock()
 	l.mu.unsynced = append(l.mu.unsynced, unsyncedSegment{old, snapshot})
+	l.mu.rolls++
+	l.publishSegments(append(slices.Clip(l.segments.Load().list), fresh))
 	l.mu.Unlock()
-	l.publishSegments(append(segs, fresh))
 	l.pickRollJitter()
 	return nil
 }

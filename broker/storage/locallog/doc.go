@@ -17,9 +17,9 @@
 // sync. DeleteExpiredFiles removes expired files on its caller's goroutine.
 //
 // Concurrency: one writer at a time calls Append, AppendReplicated, Roll, RollIfDue, TruncateTo,
-// Reset, DeleteSealedBelow, SetStartOffset, AssignEpoch, Producers,
-// Rewrite.Publish and Close. The partition serialises these calls, and blocks
-// segment removal between Rewrite.Prepare and Rewrite.Finish. All other methods
+// Reset, SetStartOffset, AssignEpoch, Producers, Rewrite.Publish and Close. Likewise, one
+// caller at a time removes segments: with DeleteSealedBelow, TruncateTo, Reset, Close, or a
+// Rewrite from Prepare to Finish. The partition serialises both groups. All other methods
 // are safe for concurrent use. mu is never held over I/O. A second lock is held while a
 // transaction index is rebuilt.
 //
@@ -62,4 +62,7 @@
 //   - L12 A log holds a file open for writing only from an append until Writers closes it.
 //     What this process wrote to the file is synced first, unless the log fails or is closed
 //     uncleanly.
+//   - L13 A roll syncs nothing, unless unsyncedSegmentsMax segments await their sync. The new
+//     segment's name is durable before its records count as flushed, and before the previous
+//     segment gets its snapshot, is uploaded, is rewritten or is removed.
 package locallog

@@ -20,16 +20,16 @@ type unsyncedSegment struct {
 // syncLock is held by the one running sync of a log. done is closed on release.
 type syncLock struct{ done chan struct{} }
 
-// Flush makes everything appended before the call durable and moves
+// Flush makes everything appended or sealed before the call durable and moves
 // FlushedOffset; concurrent callers share one sync. ctx bounds the wait for
 // another caller's sync only.
 func (l *Log) Flush(ctx context.Context) error {
-	target := l.EndOffset()
+	end, sealedEnd := l.EndOffset(), l.ActiveBase()
 	for {
 		if err := l.checkUsable(); err != nil {
 			return err
 		}
-		own, other := l.tryLockSync(target)
+		own, other := l.tryLockSync(end, sealedEnd)
 		switch {
 		case own != nil:
 			// Check again: a concurrent sync may have failed, and an fsync after a failed fsync can succeed without writing
@@ -68,12 +68,14 @@ func (l *Log) SyncedSealedEnd() cluster.Offset {
 }
 
 // tryLockSync tries to take the sync lock without waiting. It returns acquired if the caller must sync and then call
-// unlockSync, heldByOther if a sync is already running, and two nils if the log is already durable up to target.
-func (l *Log) tryLockSync(target cluster.Offset) (acquired, heldByOther *syncLock) {
+// unlockSync, and heldByOther if a sync is already running. It returns two nils if the records below end and the
+// sealed segments below sealedEnd are durable. Later segments do not count, because a busy log may always have one.
+func (l *Log) tryLockSync(end, sealedEnd cluster.Offset) (acquired, heldByOther *syncLock) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	// A truncation may have moved the end below target.
-	if l.FlushedOffset() >= min(target, l.EndOffset()) && len(l.mu.unsynced) == 0 {
+	recordsSynced := l.FlushedOffset() >= min(end, l.EndOffset()) // a truncation may have lowered the end
+	sealedSynced := len(l.mu.unsynced) == 0 || l.mu.unsynced[0].segment.Base() >= sealedEnd
+	if recordsSynced && sealedSynced {
 		return nil, nil
 	}
 	if l.mu.syncLock != nil {
@@ -107,7 +109,7 @@ func (l *Log) unlockSync(f *syncLock) {
 	close(f.done)
 }
 
-// sync makes the log durable: sealed segments with indexes and snapshots, the active
+// sync makes the log durable: the files' names, sealed segments with indexes and snapshots, the active
 // segment's data, then the epochs (L2). The caller holds the sync lock.
 //
 // After ErrNoSpace or ErrNoDescriptor the sync can be retried, because these errors come only from files that are written from
@@ -118,6 +120,7 @@ func (l *Log) sync() error {
 	active, end := l.segments.Load().active(), l.EndOffset()
 	started := l.now()
 	l.mu.Unlock()
+	// The names come first. If a snapshot outlived its segment, recovery would take the gap for compaction's (L7).
 	if err := l.syncFolder(); err != nil {
 		return err
 	}
@@ -133,8 +136,10 @@ func (l *Log) sync() error {
 	l.forgetUnsyncedLocked(func(s *segment.Segment) bool {
 		return slices.ContainsFunc(sealed, func(u unsyncedSegment) bool { return u.segment == s })
 	})
-	// Do not advance the flushed offset if a concurrent roll has sealed the segment: its indexes are not synced yet.
-	if !active.Info().Sealed && !active.Removed() {
+	if active.Info().Sealed { // by a concurrent roll, so its indexes are not synced yet
+		bound = active.Base()
+	}
+	if !active.Removed() {
 		bound = min(bound, end, l.EndOffset())
 		l.flushed.Store(max(l.flushed.Load(), int64(bound)))
 	}
@@ -199,7 +204,8 @@ func (l *Log) syncFiles() error {
 	return nil
 }
 
-// handleSyncError takes the log offline, unless the sync can be repeated. The caller holds the sync lock.
+// handleSyncError takes the log offline, unless the sync can be repeated. After a sync of records, the caller
+// still holds the sync lock.
 func (l *Log) handleSyncError(err error) error {
 	if err != nil && !errors.Is(err, ErrNoSpace) && !disk.IsOutOfDescriptors(err) {
 		return l.fail("sync", err)
@@ -207,15 +213,16 @@ func (l *Log) handleSyncError(err error) error {
 	return err
 }
 
-// syncFolder runs the folder syncs that Open deferred to the first sync.
+// syncFolder runs the folder syncs that Open and earlier rolls have deferred, if any. It needs no lock.
 func (l *Log) syncFolder() error {
 	l.mu.Lock()
-	behind := l.mu.folderBehind
+	sinceOpen := l.mu.folderBehind
+	rolls, syncedRolls := l.mu.rolls, l.mu.syncedRolls
 	l.mu.Unlock()
-	if !behind {
+	if !sinceOpen && rolls == syncedRolls {
 		return nil
 	}
-	if l.config.FolderSync != nil {
+	if sinceOpen && l.config.FolderSync != nil {
 		if err := l.config.FolderSync(); err != nil {
 			return err
 		}
@@ -225,6 +232,7 @@ func (l *Log) syncFolder() error {
 	}
 	l.mu.Lock()
 	l.mu.folderBehind = false
+	l.mu.syncedRolls = max(l.mu.syncedRolls, rolls)
 	l.mu.Unlock()
 	return nil
 }

@@ -29,7 +29,8 @@ type Log struct {
 
 	// missing holds the offset gaps between segments that Open found.
 	missing []MissingRange
-	// segments is replaced as a whole, so that readers need no lock.
+	// segments is replaced as a whole, so that readers need no lock. A roll and a trim may run at once, so they
+	// hold mu from loading the list until they have replaced it.
 	segments atomic.Pointer[segmentList]
 
 	start, end, flushed atomic.Int64 // offsets; flushed <= end
@@ -87,8 +88,10 @@ type Log struct {
 		epochs      leaderepoch.List
 		epochsDirty bool // the leader epoch checkpoint may be out of date
 		epochsFile  []byte
-		// folderBehind is true if the log's directory has entries that may not be synced.
+		// folderBehind is true if the log's directory, or entries that Open found or made there, may not be synced.
 		folderBehind bool
+		// rolls counts the segments begun since Open. The first syncedRolls of them have durable names.
+		rolls, syncedRolls int64
 		// unsynced lists the sealed segments whose data or indexes have not been synced yet.
 		unsynced       []unsyncedSegment
 		snapshots      []cluster.Offset // offsets of the producer snapshots on disk, ascending
@@ -204,6 +207,8 @@ func (l *Log) fail(operation string, cause error) error {
 			l.config.OnSync()
 		}
 	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	if s := l.segments.Load(); s != nil {
 		l.publishSegments(s.list) // wakes readers that wait for a change
 	}

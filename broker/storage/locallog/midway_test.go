@@ -83,6 +83,15 @@ func TestPowerLossMidway(t *testing.T) {
 			require.NoError(t, err)
 			return keeps{upTo, end, end}
 		}},
+		"roll, and a trim of all sealed segments": {do: func(t *testing.T, l *Log, end cluster.Offset) keeps {
+			_, _, err := l.DeleteSealedBelow(end)
+			require.NoError(t, err)
+			_, err = l.Roll()
+			require.NoError(t, err)
+			_, _, err = l.DeleteSealedBelow(end)
+			require.NoError(t, err)
+			return keeps{end, end, end}
+		}},
 		"truncation over several segments": {do: func(t *testing.T, l *Log, end cluster.Offset) keeps {
 			to := l.Segments()[3].Base + 5
 			require.NoError(t, l.TruncateTo(to))

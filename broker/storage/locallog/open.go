@@ -327,5 +327,5 @@ func (l *Log) saveStateForClose() error {
 }
 
 func (l *Log) isSegmentBase(o cluster.Offset) bool {
-	return slices.ContainsFunc(l.segments.Load().list, func(s *segment.Segment) bool { return s.Base() == o })
+	return l.SegmentBase(o) == o
 }

@@ -25,6 +25,7 @@ func (l *Log) loadSegments(bases []cluster.Offset) (err error) {
 		}
 	}()
 	l.truncateEpochsBeforeRecovery(bases)
+	l.mu.folderBehind = true
 	recovered := false
 	for i := 0; i < len(bases); i++ {
 		s, err := l.openSegment(bases, i)
@@ -135,7 +136,7 @@ func (l *Log) recoverSegment(bases []cluster.Offset, i int, segs []*segment.Segm
 	}
 	s, r, err := segment.Recover(l.location, base, segment.RecoverOptions{
 		IntervalBytes: l.settings.Load().IndexIntervalBytes, DurableBelow: durable, Visit: l.recoveryVisitor(l.producers, l.recordScannedEpoch),
-		Rewrite: l.config.Rewrite || l.syncUnconfirmed, Unsynced: !l.config.Rewrite && l.mayDeferSync(next, last), BeforeSync: l.createSyncMark,
+		Rewrite: l.config.Rewrite || l.syncUnconfirmed, Unsynced: !l.config.Rewrite && l.mayDeferSync(next, last), BeforeSync: l.prepareRecoverySync,
 	})
 	if err != nil {
 		return nil, false, err
@@ -169,6 +170,15 @@ func (l *Log) recoverSegment(bases []cluster.Offset, i int, segs []*segment.Segm
 		return nil, false, err
 	}
 	return s, false, nil
+}
+
+// prepareRecoverySync runs before Open syncs a segment, whose records then count as flushed. The process that created
+// the segment may not have synced its name (L13).
+func (l *Log) prepareRecoverySync() error {
+	if err := l.syncFolder(); err != nil {
+		return err
+	}
+	return l.createSyncMark()
 }
 
 // mayDeferSync reports whether syncing a recovered segment can be left to the next flush: it lies past the recovery point,

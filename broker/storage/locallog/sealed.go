@@ -51,22 +51,30 @@ func (v *SealedView) EndAt(next cluster.Offset) error {
 // Release drops the view's reference to the .log file. Idempotent.
 func (v *SealedView) Release() { v.release.Do(v.Handle.Release) }
 
-// Sealed opens a view of the sealed segment with that base offset, or returns ErrNoSegment.
+// Sealed opens a view of the sealed segment with that base offset, or returns ErrNoSegment. The segment stays
+// sealed after a power loss (L13).
 func (l *Log) Sealed(base cluster.Offset) (*SealedView, error) {
 	var v *SealedView
 	err := l.withCurrentSegments(func(s *segmentList) (err error) {
 		i := s.indexOf(base)
-		if s.list[i].Base() != base || !s.list[i].Info().Sealed {
+		if s.list[i].Base() != base || i == len(s.list)-1 {
 			v = nil
 			return nil
 		}
 		v, err = l.openSealedView(s, i)
 		return err
 	})
-	if err == nil && v == nil {
-		err = fmt.Errorf("%w: base offset %d", ErrNoSegment, base)
+	if err != nil {
+		return nil, err
 	}
-	return v, err
+	if v == nil {
+		return nil, fmt.Errorf("%w: base offset %d", ErrNoSegment, base)
+	}
+	if err := l.handleSyncError(l.syncFolder()); err != nil {
+		v.Release()
+		return nil, err
+	}
+	return v, nil
 }
 
 func (l *Log) openSealedView(s *segmentList, i int) (_ *SealedView, err error) {

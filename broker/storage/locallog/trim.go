@@ -16,50 +16,69 @@ type delayedDeletion struct {
 	due  time.Time
 }
 
-// DeleteSealedBelow removes the sealed segments that lie entirely below o. Readers stop seeing them at once, and their files
-// are deleted after FileDeleteDelay.
+// LimitToSegments lowers o until at most n segments lie entirely below it.
+func (l *Log) LimitToSegments(o cluster.Offset, n int) cluster.Offset {
+	segs := l.segments.Load().list
+	return min(o, segs[min(n, len(segs)-1)].Base())
+}
+
+// DeleteSealedBelow removes the sealed segments that lie entirely below o. Readers stop seeing them at once, and their
+// files are deleted after FileDeleteDelay. It syncs the folder for each segment. Appends and rolls may go on meanwhile.
 func (l *Log) DeleteSealedBelow(o cluster.Offset) (removed int, bytes int64, err error) {
 	if err := l.checkUsable(); err != nil {
 		return 0, 0, err
 	}
-	segs := l.segments.Load().list
-	for removed < len(segs)-1 && segs[removed].Next() <= o {
-		bytes += segs[removed].Bytes()
-		removed++
-	}
+	segs := l.segments.Load()
+	removed = segs.indexOf(o)
 	if removed == 0 {
 		return 0, 0, nil
 	}
-	gone := segs[:removed]
+	gone, first := segs.list[:removed], segs.list[removed].Base()
+	for _, s := range gone {
+		bytes += s.Bytes()
+	}
 	if !l.config.RemoteBelow {
-		l.SetStartOffset(segs[removed].Base())
+		l.SetStartOffset(first)
 	}
-	l.publishSegments(slices.Clone(segs[removed:]))
 	l.mu.Lock()
-	l.forgetUnsyncedLocked(func(s *segment.Segment) bool { return slices.Contains(gone, s) })
+	l.publishSegments(slices.Clone(l.segments.Load().list[removed:])) // a roll may have added a segment
 	l.mu.Unlock()
-	due := l.now().Add(l.settings.Load().FileDeleteDelay)
-	for i, s := range gone {
-		// Make the previous segment's removal durable first. Otherwise a power loss could
-		// restore only that segment, and recovery would mistake the gap for a torn write and
-		// truncate the log there.
-		if i > 0 {
-			if err := l.config.FS.SyncDir(l.config.Dir); err != nil {
-				return removed, bytes, l.fail("trim: sync folder", err)
-			}
-		}
-		if err := l.removeFiles(s, due); err != nil {
-			return removed, bytes, err
-		}
+	if err := l.removeSegmentsOldestFirst(gone); err != nil {
+		return removed, bytes, l.fail("trim", err)
 	}
-	first := segs[removed].Base()
+	l.mu.Lock()
+	l.forgetUnsyncedLocked((*segment.Segment).Removed)
+	l.mu.Unlock()
+	// These deletions need no sync, because Open repeats them.
 	if err := l.dropSnapshots(func(at cluster.Offset) bool { return at < first }); err != nil {
 		return removed, bytes, l.fail("trim: remove producer snapshots", err)
 	}
-	if err := l.config.FS.SyncDir(l.config.Dir); err != nil {
-		return removed, bytes, l.fail("trim: sync folder", err)
-	}
 	return removed, bytes, nil
+}
+
+// removeSegmentsOldestFirst durably removes the files of the log's former first segments.
+func (l *Log) removeSegmentsOldestFirst(segs []*segment.Segment) error {
+	defer func() { // after an error, Close would not find the remaining ones
+		for _, s := range segs {
+			s.Close()
+		}
+	}()
+	// A power loss must not leave the log without any segment (L13).
+	if err := l.syncFolder(); err != nil {
+		return err
+	}
+	due := l.now().Add(l.settings.Load().FileDeleteDelay)
+	for _, s := range segs {
+		if err := l.removeFiles(s, due); err != nil {
+			return err
+		}
+		// Make each removal durable before the next. Otherwise a power loss could restore only the older segment,
+		// and recovery would mistake the gap for a torn write and truncate the log there.
+		if err := l.config.FS.SyncDir(l.config.Dir); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // removeFiles renames a segment's files to .deleted and schedules their deletion.

@@ -170,22 +170,25 @@ func (w *Writers) runCloser() {
 			}
 			l.config.OnSync()
 			w.mu.Lock()
-		} else if !w.closeLocked(l) {
+		} else if !w.closeLocked(l, from == &w.idle) {
 			return // the next append or check tries again
 		}
 	}
 }
 
-// closeLocked closes a log's file and frees its slot, or returns false. It unlocks w.mu meanwhile.
-func (w *Writers) closeLocked(l *Log) bool {
+// closeLocked closes a log's file and frees its slot. It returns false if the sync was refused. It unlocks w.mu
+// meanwhile.
+func (w *Writers) closeLocked(l *Log, onlyIfIdle bool) bool {
 	w.closing++
 	w.mu.Unlock()
-	closed := l.syncAndCloseActiveFile()
+	outcome := l.syncAndCloseActiveFile(onlyIfIdle)
 	w.mu.Lock()
 	w.closing--
 	switch {
 	case l.closed.Load():
-	case !closed:
+	case outcome == fileInUse:
+		w.queueLocked(&w.busy, l)
+	case outcome == syncRefused:
 		w.queueLocked(&w.busy, l)
 		w.refusals, w.refused = w.refusals+1, true
 		w.room.Broadcast()
@@ -209,23 +212,42 @@ func (l *Log) ensureOpenFileSlot() {
 	}
 }
 
-// syncAndCloseActiveFile syncs the log and closes the active segment's file. It returns false if a lack of space or
-// descriptors prevented the sync, which can be retried. Any other sync error takes the log offline.
-func (l *Log) syncAndCloseActiveFile() bool {
-	// Sync once without blocking appends, then again under the lock to cover any appends made in between.
+// closeOutcome is the result of an attempt to close a log's active file.
+type closeOutcome int
+
+const (
+	fileClosed  closeOutcome = iota
+	fileInUse                // the log is no longer idle
+	syncRefused              // for lack of space or descriptors; it can be retried
+)
+
+// syncAndCloseActiveFile syncs the log and closes the active segment's file. With onlyIfIdle, no append waits for a
+// sync: the file stays open instead. A sync error that cannot be retried takes the log offline.
+func (l *Log) syncAndCloseActiveFile(onlyIfIdle bool) closeOutcome {
+	// An append that has outlasted an idle check must end before the sync, because written no longer shows it.
+	l.writing.Lock()
+	inUse := onlyIfIdle && l.written.Load()
+	l.writing.Unlock()
+	if inUse {
+		return fileInUse
+	}
 	err := l.syncFiles()
 	l.writing.Lock()
 	defer l.writing.Unlock()
-	if err == nil {
-		err = l.syncFiles()
+	switch {
+	case err != nil:
+	case !onlyIfIdle:
+		err = l.syncFiles() // covers the appends that came during the first sync
+	case l.written.Load():
+		return fileInUse
 	}
 	if err != nil && l.checkUsable() == nil {
-		return false
+		return syncRefused
 	}
 	l.active().CloseFile()
 	l.hasWriterSlot = false
 	if err != nil {
 		l.config.OnSync()
 	}
-	return true
+	return fileClosed
 }

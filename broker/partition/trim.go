@@ -1,0 +1,51 @@
+package partition
+
+import (
+	"context"
+
+	"strandline/internal/cluster"
+)
+
+// trimStepSegments is how many segments a trim removes under one hold of the structure lock. Each costs a sync of the
+// folder, for which an election or a shutdown waits.
+const trimStepSegments = 8
+
+// TrimLocal removes the local segments that end at or below the given offset. It removes only records that are below
+// LogStartOffset or below the last published RemoteEndOffset (P4). Appends go on meanwhile. If ctx ends, it returns
+// what it has removed so far.
+func (p *Partition) TrimLocal(ctx context.Context, below cluster.Offset) (removed int, bytes int64, err error) {
+	if err := p.checkOnline(); err != nil {
+		return 0, 0, err
+	}
+	// The sync writes the producer snapshot at the new local start, which cannot be rebuilt without these segments.
+	if log := p.log.log.Load(); log.SyncedSealedEnd() < log.SegmentBase(below) {
+		if err := p.flushBeforeDeletion(ctx); err != nil {
+			return 0, 0, err
+		}
+	}
+	for ctx.Err() == nil {
+		segments, size, err := p.trimStep(below)
+		removed += segments
+		bytes += size
+		if err != nil || segments < trimStepSegments {
+			return removed, bytes, err
+		}
+	}
+	return removed, bytes, ctx.Err()
+}
+
+// trimStep removes up to trimStepSegments segments. Each step checks P4 anew, because a long trim may outlast the tier.
+func (p *Partition) trimStep(below cluster.Offset) (removed int, bytes int64, err error) {
+	p.structure.Lock()
+	defer p.structure.Unlock()
+	if err := p.checkOnline(); err != nil {
+		return 0, 0, err
+	}
+	log := p.log.log.Load()
+	below = log.LimitToSegments(min(below, p.localDeletionLimit()), trimStepSegments)
+	removed, bytes, err = log.DeleteSealedBelow(below)
+	if removed > 0 {
+		p.cfg.OnChange()
+	}
+	return removed, bytes, p.handleLogError(err)
+}
