@@ -174,7 +174,7 @@ func TestKilledWhileKeysAreMerged(t *testing.T) {
 		"log.cleaner.backoff.ms": "10", "log.segment.delete.delay.ms": "0", "auto.create.topics.enable": "false",
 		"log.cleaner.dedupe.buffer.size": "16777216", // 98,304 keys
 	})
-	o := subject{at{t, s.Addr}, "here", s.Pid(), filepath.Join(s.Dir, "logs")}
+	o := subject{at{t, s.Addr}, s.Pid(), filepath.Join(s.Dir, "logs")}
 	o.create("t", "cleanup.policy=compact", "segment.bytes=4194304", "min.cleanable.dirty.ratio=1", "retention.ms=-1")
 	latest := o.fill(keys, 2*keys)
 	first := o.bytes()

@@ -24,7 +24,6 @@ import (
 // subject is a broker that is measured.
 type subject struct {
 	at
-	name string
 	pid  int
 	logs string // its log directory
 }
@@ -40,19 +39,18 @@ type figures struct {
 
 // TestBesideProducers compacts 5 million keys that were updated 20 million times
 // with Zipf's skew, while another topic is written to, and prints size, time,
-// memory and the producers' p99 beside Apache Kafka's on the same bytes, three times
-// in turn. The short form does a fiftieth of it, here alone, and judges the outcome
-// but no time.
+// memory and the producers' p99, three times. The short form does a fiftieth of it,
+// and judges the outcome but no time.
 func TestBesideProducers(t *testing.T) {
 	keys, updates, probe, rounds := 100_000, 400_000, 2*time.Second, 1
 	if kit.Long() {
 		keys, updates, probe, rounds = 5_000_000, 20_000_000, 30*time.Second, 3
 	}
 	set := map[string]string{"log.cleaner.backoff.ms": "500", "log.segment.delete.delay.ms": "1000", "auto.create.topics.enable": "false"}
-	var here, kafka []figures
+	var here []figures
 	for range rounds {
 		s := kit.Start(t, set)
-		ours := subject{at{t, s.Addr}, "here", s.Pid(), filepath.Join(s.Dir, "logs")}
+		ours := subject{at{t, s.Addr}, s.Pid(), filepath.Join(s.Dir, "logs")}
 		f := ours.measure(keys, updates, probe)
 		require.Less(t, f.after, f.before/2)
 		require.Zero(t, s.Metric("strandline_compaction_failures_total"))
@@ -62,33 +60,20 @@ func TestBesideProducers(t *testing.T) {
 			return
 		}
 		require.Less(t, f.residentMax, int64(400<<20), "of which log.cleaner.dedupe.buffer.size is 128 MiB")
-		k := kit.NewKafka(t, t.TempDir(), "1G", set)
-		k.Spawn()
-		kit.Eventually(t, 3*time.Minute, "Apache Kafka answers", func() bool {
-			c, err := kit.TryDial(t, k.Addr)
-			if err == nil {
-				c.Close()
-			}
-			return err == nil
-		})
-		theirs := subject{at{t, k.Addr}, "Apache Kafka", k.Pid(), filepath.Join(k.Dir, "logs")}
-		kafka = append(kafka, theirs.measure(keys, updates, probe))
-		k.Stop()
 	}
-	judge(t, "Apache Kafka", kafka)
-	require.LessOrEqual(t, judge(t, "here", here), 1.3, "what producers feel of compaction")
+	require.LessOrEqual(t, judge(t, here), 1.3, "what producers feel of compaction")
 }
 
 // judge says how many times their p99 alone, before and after, the producers' p99 was
 // during compaction, in the middle one of the rounds: it is not the same twice alone.
-func judge(t *testing.T, name string, rounds []figures) float64 {
+func judge(t *testing.T, rounds []figures) float64 {
 	t.Helper()
 	var all []float64
 	for _, f := range rounds {
 		all = append(all, float64(f.during)/(float64(f.alone+f.later)/2))
 	}
 	slices.Sort(all)
-	t.Logf("%s: produce p99 during compaction %.2f times that alone (%.2f)", name, all[len(all)/2], all)
+	t.Logf("produce p99 during compaction %.2f times that alone (%.2f)", all[len(all)/2], all)
 	return all[len(all)/2]
 }
 
@@ -118,8 +103,8 @@ func (s subject) measure(keys, updates int, probe time.Duration) figures {
 	f.cpu, f.residentMax = after.CPU-cpu.CPU, peak(s.t, s.pid)
 	f.after = s.bytes()
 	f.later = s.probe(time.After(probe))
-	s.t.Logf("%s: loaded in %v; %d MB became %d MB in %v, %v of CPU with the probe's; resident at most %d MB; produce p99 alone %v, during compaction %v (%.2f), after %v",
-		s.name, f.load.Round(time.Millisecond), f.before/1e6, f.after/1e6, f.clean.Round(time.Millisecond), f.cpu.Round(10*time.Millisecond), f.residentMax/1e6,
+	s.t.Logf("loaded in %v; %d MB became %d MB in %v, %v of CPU with the probe's; resident at most %d MB; produce p99 alone %v, during compaction %v (%.2f), after %v",
+		f.load.Round(time.Millisecond), f.before/1e6, f.after/1e6, f.clean.Round(time.Millisecond), f.cpu.Round(10*time.Millisecond), f.residentMax/1e6,
 		f.alone, f.during, float64(f.during)/float64(f.alone), f.later)
 	s.check(latest)
 	return f

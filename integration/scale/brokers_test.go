@@ -1,6 +1,7 @@
 package scale
 
 import (
+	"syscall"
 	"testing"
 	"time"
 
@@ -11,23 +12,24 @@ import (
 	"strandline/integration/kit"
 )
 
-// broker is a server of either make.
-type broker interface {
-	Spawn()
-	Pid() int
-	Kill()
+// system is a lone broker. Its waits allow for the time that very many partitions take.
+type system struct{ *kit.Server }
+
+func newSystem(t testing.TB, set map[string]string) system {
+	return system{kit.New(t, t.TempDir(), set)}
 }
 
-// system is a broker with what the measurements need of it.
-type system struct {
-	broker
-	name string
-	addr func() string // once it may listen
-	stop func()
-	// syncs says whether commits are synced unless something else is set
-	syncs bool
-	// of one topic: its configuration
-	configs map[string]string
+// start returns a connection once the broker is ready.
+func (s system) start(t testing.TB) *kit.Raw {
+	s.Spawn()
+	require.NoError(t, s.AwaitReady(10*time.Minute))
+	return kit.Dial(t, s.Addr)
+}
+
+// stop is Server.Stop without its time limit.
+func stop(s *kit.Server) {
+	s.Signal(syscall.SIGTERM)
+	<-s.Exited()
 }
 
 // size is how much a measurement makes.

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -77,7 +76,7 @@ func TestLifeOfALargeCluster(t *testing.T) {
 
 const largeClusterOpenFiles = 10_000
 
-// largeCluster adds the steps that only Strandline has.
+// largeCluster adds the steps that use the command line.
 type largeCluster struct {
 	*life
 	cluster *kit.Cluster
@@ -86,10 +85,10 @@ type largeCluster struct {
 func startLargeCluster(t testing.TB, partitions int) largeCluster {
 	c := limitedCluster(t, largeClusterOpenFiles)
 	c.Start()
-	l := newLife(t, "Strandline", c.Addrs(), partitions)
+	l := newLife(t, c.Addrs(), partitions)
 	for _, s := range c.Nodes {
 		t.Log("profiles are at", s.Admin+"/debug/pprof/")
-		l.nodes = append(l.nodes, member{s, s.Running, func() { s.Signal(syscall.SIGTERM); <-s.Exited() }})
+		l.nodes = append(l.nodes, s)
 	}
 	return largeCluster{l, c}
 }
@@ -116,50 +115,24 @@ func (l largeCluster) drain() eventCost {
 	fourth.LimitOpenFiles(largeClusterOpenFiles)
 	fourth.Spawn()
 	l.awaitReady()
-	l.nodes = append(l.nodes, member{broker: fourth, running: fourth.Running})
+	l.nodes = append(l.nodes, fourth)
 	c := l.event("drain of a broker", func() { l.command("cluster drain 3") })
 	l.read(l.written)
 	return c
 }
 
-// TestLifeOfALargeKafkaCluster is the same for Apache Kafka, with all descriptors that the
-// machine allows.
-func TestLifeOfALargeKafkaCluster(t *testing.T) {
-	kit.OnlyLong(t, "test-long-scale")
-	var addrs []string
-	var nodes []member
-	for _, k := range kit.StartKafkaCluster(t, 3, "2G") {
-		running := func() bool { return syscall.Kill(k.Pid(), 0) == nil }
-		addrs, nodes = append(addrs, k.Addr), append(nodes, member{k, running, k.Stop})
-	}
-	l := newLife(t, "Apache Kafka "+kit.KafkaVersion, addrs, setting(t, "SCALE_PARTITIONS", 5000))
-	l.nodes, l.neverQuiet = nodes, true
-	l.fill()
-	l.restart()
-}
-
-// member is a broker of a cluster.
-type member struct {
-	broker
-	running func() bool
-	stop    func()
-}
-
 // life takes a cluster through its steps and enters what they cost.
 type life struct {
 	*fleet
-	name  string
-	nodes []member
+	nodes []*kit.Server
 	rows  *table
 	// written lists the partitions that have records.
 	written []partitionID
-	// neverQuiet says that idle brokers use too much CPU for settle to wait for.
-	neverQuiet bool
 }
 
-func newLife(t testing.TB, name string, addrs []string, partitions int) *life {
+func newLife(t testing.TB, addrs []string, partitions int) *life {
 	perTopic := setting(t, "SCALE_PER_TOPIC", 50)
-	l := &life{fleet: newFleet(t, addrs, partitions/perTopic, perTopic), name: name, rows: newTable()}
+	l := &life{fleet: newFleet(t, addrs, partitions/perTopic, perTopic), rows: newTable()}
 	t.Cleanup(func() { t.Log("\n" + l.rows.String()) })
 	return l
 }
@@ -209,7 +182,7 @@ func (l *life) stopAndStart() eventCost {
 	began := time.Now()
 	stopping := kit.NewWorkers(l.t)
 	for _, n := range l.nodes {
-		stopping.Go(n.stop)
+		stopping.Go(func() { stop(n) })
 	}
 	stopping.Wait()
 	l.put("SIGTERM to all three", "%.1f s", time.Since(began).Seconds())
@@ -224,7 +197,7 @@ func (l *life) stopAndStart() eventCost {
 }
 
 func (l *life) put(row, format string, args ...any) {
-	l.rows.put(row, l.name, fmt.Sprintf(format, args...))
+	l.rows.put(row, "result", fmt.Sprintf(format, args...))
 	l.t.Logf("%s: %s: %s", time.Now().Format(time.TimeOnly), row, fmt.Sprintf(format, args...))
 }
 
@@ -232,7 +205,7 @@ func (l *life) put(row, format string, args ...any) {
 func (l *life) processes() map[int]kit.Process {
 	all := map[int]kit.Process{}
 	for _, n := range l.nodes {
-		if n.running() {
+		if n.Running() {
 			all[n.Pid()] = kit.ProcessOf(l.t, n.Pid())
 		}
 	}
@@ -274,7 +247,7 @@ func (l *life) settle() {
 	<-time.After(30 * time.Second)
 	kit.Eventually(l.t, waitTimeout, "the brokers are quiet", func() bool {
 		c := l.measure(func() { <-time.After(5 * time.Second) })
-		return c.cpu < c.wall/3 || l.neverQuiet
+		return c.cpu < c.wall/3
 	})
 }
 

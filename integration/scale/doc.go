@@ -3,5 +3,5 @@
 //
 // It holds tests alone. The short form asserts what must not grow with the
 // number of partitions; the long one (make test-long-scale) prints what each
-// step costs, beside Apache Kafka where its tools are installed.
+// step costs.
 package scale

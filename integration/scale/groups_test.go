@@ -4,10 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"os"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -262,41 +260,21 @@ func TestManyGroups(t *testing.T) {
 	require.Zero(t, s.Metric("strandline_coordinator_views_rebuilt_total"))
 }
 
-// TestHundredThousandGroups prints what they cost, beside Apache Kafka unless
-// SCALE_ALONE is set.
+// TestHundredThousandGroups prints what they cost.
 func TestHundredThousandGroups(t *testing.T) {
 	kit.OnlyLong(t, "test-long-scale") // TestManyGroups is the short form
 	g := groupLoad{groups: 100_000, offsets: 10, connections: 50, again: 50_000}
 	rows := newTable()
 	defer func() { t.Log("\n" + rows.String()) }()
-	s := kit.New(t, t.TempDir(), map[string]string{"log.level": "warn"})
-	walkGroups(t, rows, system{
-		broker: s, name: "Strandline", syncs: true,
-		addr: func() string {
-			require.NoError(t, s.AwaitReady(10*time.Minute))
-			return s.Addr
-		},
-		stop: func() { s.Signal(syscall.SIGTERM); <-s.Exited() },
-	}, g)
-	s.Kill()
-	if os.Getenv("SCALE_ALONE") == "" {
-		k := kit.NewKafka(t, t.TempDir(), "2G", nil)
-		walkGroups(t, rows, system{broker: k, name: "Apache Kafka " + kit.KafkaVersion, addr: func() string { return k.Addr }, stop: k.Stop}, g)
-	}
+	walkGroups(t, rows, newSystem(t, map[string]string{"log.level": "warn"}), g)
 }
 
 // beginGroups starts a system and returns once every group is served.
 func beginGroups(t testing.TB, sys system, g groupLoad, made bool) (string, cost) {
 	kit.Binary(t) // built before anything is timed
 	m := measure()
-	sys.Spawn()
-	addr := sys.addr()
-	var conn *kit.Raw
-	kit.Eventually(t, 10*time.Minute, "the broker answers", func() bool {
-		c, err := kit.TryDial(t, addr)
-		conn = c
-		return err == nil
-	})
+	conn := sys.start(t)
+	addr := sys.Addr
 	if made {
 		g.allServed(t, conn)
 	} else {
@@ -307,8 +285,8 @@ func beginGroups(t testing.TB, sys system, g groupLoad, made bool) (string, cost
 
 func walkGroups(t *testing.T, rows *table, sys system, g groupLoad) {
 	put := func(row, format string, args ...any) {
-		rows.put(row, sys.name, fmt.Sprintf(format, args...))
-		t.Logf("%s: %s: %s", sys.name, row, fmt.Sprintf(format, args...))
+		rows.put(row, "result", fmt.Sprintf(format, args...))
+		t.Logf("%s: %s", row, fmt.Sprintf(format, args...))
 	}
 	cpu := func() time.Duration { return kit.ProcessOf(t, sys.Pid()).CPU }
 	resident := func(when string) {
@@ -329,9 +307,9 @@ func walkGroups(t *testing.T, rows *table, sys system, g groupLoad) {
 		put(fmt.Sprintf("commits a second, %d connections", connections), "%.0f; %.0f us CPU each", float64(count)/c.wall.Seconds(), c.cpu.Seconds()*1e6/float64(count))
 		put(fmt.Sprintf("the same, p50 p99 ms, %d connections", connections), "%.2f %.2f", ms(took, 50), ms(took, 99))
 	}
-	// Whether a commit is on the disk when it is answered is a setting of the topic,
-	// with another default in each system.
-	for _, synced := range []bool{!sys.syncs, sys.syncs} {
+	// Whether a commit is on the disk when it is answered is a setting of the topic.
+	// The default comes last, and stays for the later steps.
+	for _, synced := range []bool{false, true} {
 		how, flush := "none synced", fmt.Sprint(int64(math.MaxInt64))
 		if synced {
 			how, flush = "each synced before its answer", "1"
@@ -352,7 +330,7 @@ func walkGroups(t *testing.T, rows *table, sys system, g groupLoad) {
 	g.measureLists(t, addr, put)
 	resident("after all that")
 	m = measure()
-	sys.stop()
+	stop(sys.Server)
 	put("orderly stop", "%.2f s", time.Since(m.began).Seconds())
 	addr, c = beginGroups(t, sys, g, true)
 	put("every group served after that stop", "%v", c)

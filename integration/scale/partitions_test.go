@@ -2,10 +2,8 @@ package scale
 
 import (
 	"fmt"
-	"os"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -16,34 +14,15 @@ import (
 
 func TestMain(m *testing.M) { kit.MainInMemory(m) }
 
-// strandline is ours. Its topics are tiered, as by default, but nothing is
-// copied up: Kafka beside it has no tier.
-func strandline(t testing.TB, set map[string]string) (*kit.Server, system) {
-	s := kit.New(t, t.TempDir(), set)
-	return s, system{
-		broker: s, name: "Strandline",
-		addr: func() string {
-			require.NoError(t, s.AwaitReady(10*time.Minute))
-			return s.Addr
-		},
-		stop:    func() { s.Signal(syscall.SIGTERM); <-s.Exited() },
-		configs: map[string]string{"retention.ms": "-1", "remote.log.copy.disable": "true"},
-	}
-}
+// keptLocally configures topics that are tiered, as by default, but upload and delete nothing.
+var keptLocally = map[string]string{"retention.ms": "-1", "remote.log.copy.disable": "true"}
 
 // begin starts a system and returns once every partition of ready answers; with
 // none, once it answers at all. It gives how long that took.
 func (s system) begin(t testing.TB, z size, made bool) (*load, cost) {
 	kit.Binary(t) // built before anything is timed
 	m := measure()
-	s.Spawn()
-	addr := s.addr()
-	l := &load{t: t, size: z}
-	kit.Eventually(t, 10*time.Minute, "the broker answers", func() bool {
-		conn, err := kit.TryDial(t, addr)
-		l.conn = conn
-		return err == nil
-	})
+	l := &load{t: t, size: z, conn: s.start(t)}
 	if made {
 		l.allLed()
 	}
@@ -82,12 +61,13 @@ func TestManyPartitions(t *testing.T) {
 		t.Skip("starts servers")
 	}
 	z := size{topics: 6, partitions: 50, segments: 2, records: 10, valueBytes: 100}
-	s, sys := strandline(t, nil)
+	sys := newSystem(t, nil)
+	s := sys.Server
 	l, _ := sys.begin(t, z, false)
 	goroutines := func() float64 { return s.Metric("go_goroutines") }
 	before, empty := goroutines(), kit.ProcessOf(t, s.Pid())
 
-	l.create(sys.configs)
+	l.create(keptLocally)
 	l.allLed()
 	l.fill()
 	l.readBack()
@@ -112,34 +92,24 @@ func TestManyPartitions(t *testing.T) {
 	l.readBack()
 }
 
-// TestFiveThousandPartitions prints what they cost, beside Apache Kafka unless
-// SCALE_ALONE is set. Where the machine does other work CPU-s tell more than
-// s.
+// TestFiveThousandPartitions prints what they cost. Where the machine does other work,
+// CPU seconds tell more than seconds.
 func TestFiveThousandPartitions(t *testing.T) {
 	kit.OnlyLong(t, "test-long-scale") // TestManyPartitions is the short form
 	z := size{topics: 100, partitions: 50, segments: 2, records: 10, valueBytes: 1600}
 	rows := newTable()
 	defer func() { t.Log("\n" + rows.String()) }()
-	s, ours := strandline(t, nil)
-	walk(t, rows, ours, z, s)
-	s.Kill()
-	if os.Getenv("SCALE_ALONE") == "" {
-		k := kit.NewKafka(t, t.TempDir(), "2G", nil)
-		walk(t, rows, system{
-			broker: k, name: "Apache Kafka " + kit.KafkaVersion, addr: func() string { return k.Addr }, stop: k.Stop,
-			configs: map[string]string{"retention.ms": "-1"},
-		}, z, nil)
-	}
+	walk(t, rows, newSystem(t, nil), z)
 }
 
 // idle is how long an idle broker is watched.
 const idle = 20 * time.Second
 
 // walk takes one system through a life and enters what it costs.
-func walk(t *testing.T, rows *table, sys system, z size, ours *kit.Server) {
+func walk(t *testing.T, rows *table, sys system, z size) {
 	put := func(row, format string, args ...any) {
-		rows.put(row, sys.name, fmt.Sprintf(format, args...))
-		t.Logf("%s: %s: %s", sys.name, row, fmt.Sprintf(format, args...))
+		rows.put(row, "result", fmt.Sprintf(format, args...))
+		t.Logf("%s: %s", row, fmt.Sprintf(format, args...))
 	}
 	cpu := func() time.Duration { return kit.ProcessOf(t, sys.Pid()).CPU }
 	rest := func(when string) {
@@ -151,15 +121,13 @@ func walk(t *testing.T, rows *table, sys system, z size, ours *kit.Server) {
 		put("resident, "+when, "%d MiB", p.ResidentBytes>>20)
 		put("descriptors, "+when, "%d", p.Descriptors)
 		put("threads, "+when, "%d", p.Threads)
-		if ours != nil {
-			put("goroutines, "+when, "%.0f", ours.Metric("go_goroutines"))
-		}
+		put("goroutines, "+when, "%.0f", sys.Metric("go_goroutines"))
 	}
 
 	l, c := sys.begin(t, z, false)
 	put("start on empty directories", "%v", c)
 	m, before := measure(), cpu()
-	l.create(sys.configs)
+	l.create(keptLocally)
 	put("CreateTopics answered", "%v", m.since(t, sys.Pid(), before))
 	l.allLed()
 	put("created: every leader answers", "%v", m.since(t, sys.Pid(), before))
@@ -172,9 +140,9 @@ func walk(t *testing.T, rows *table, sys system, z size, ours *kit.Server) {
 	rest("after the load")
 
 	m = measure()
-	sys.stop()
+	stop(sys.Server)
 	took, cut := time.Since(m.began), ""
-	if ours != nil && strings.Contains(ours.Log(), "the stop was not orderly") {
+	if strings.Contains(sys.Log(), "the stop was not orderly") {
 		cut = ", cut at its limit"
 	}
 	put("orderly stop with unsynced data in every partition", "%.2f s%s", took.Seconds(), cut)
@@ -209,7 +177,7 @@ func ms(sorted []time.Duration, percentile int) float64 {
 	return sorted[(len(sorted)-1)*percentile/100].Seconds() * 1000
 }
 
-// table has a row a figure and a column a system.
+// table has a row for each figure and a column for each run.
 type table struct {
 	rows, columns []string
 	cells         map[[2]string]string
