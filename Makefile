@@ -16,7 +16,7 @@ PREFIX ?= /usr/local
 # No binary here keeps debug information, so the compiler need not write it.
 STATIC = CGO_ENABLED=0 GOFLAGS="-gcflags=all=-dwarf=false $$($(GO) env GOFLAGS) -trimpath"
 
-.PHONY: help build build-table test-table test-long-table bench-table install check-release release dependencies image chart push-chart manifests run cluster test test-rest test-all test-deploy test-nightly nightly-tests nightly-seeds nightly-loops nightly-race tools tools-deploy lint deadcode bench bench-tier bench-idle bench-partitions bench-mirror bench-bucket docs clean \
+.PHONY: help build build-table test-table test-long-table bench-table install check-release release dependencies image chart push-chart manifests run cluster test test-rest test-all test-deploy test-nightly nightly-tests nightly-seeds nightly-loops nightly-race tools tools-deploy lint deadcode bench bench-kafka bench-tier bench-idle bench-partitions bench-mirror bench-bucket docs clean \
   test-long test-long-upgrades test-long-cluster test-long-steady test-long-bucket-seeds test-long-queue-seeds test-long-mirror-seeds test-long-attach-seeds test-long-migration test-long-transactions test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak test-long-groups test-long-clients test-long-compaction test-long-security test-long-recovery test-long-operating test-long-bucket test-long-seeds test-long-scale test-long-brokers test-long-release test-long-helm test-long-terraform fuzz
 
 help: ## this list
@@ -263,7 +263,7 @@ test-long-terraform: tools ## the AWS examples with the real provider against mo
 	./integration/deploy/tools.sh terraform aws-cli aws-provider moto
 	$(LONG) -timeout 60m -parallel=3 -tags deploy,moto -run TestAWS ./integration/deploy
 
-test-long-scale: ## 5,000 partitions on one broker and on three, 100,000 groups and 100,000 remote segments, beside Apache Kafka; half an hour
+test-long-scale: ## 5,000 partitions on one broker and on three, 100,000 groups and 100,000 remote segments; up to half an hour
 	$(LONG) -timeout 60m ./integration/scale
 
 test-long-release: tools-deploy ## make release for all four targets, and an upgrade between the packages of two releases
@@ -312,6 +312,9 @@ lint: deadcode ## deadcode, and golangci-lint on all code, also that behind buil
 bench: ## Go benchmarks of the hot path
 	$(GO) test -run '^$$' -bench . -benchmem ./broker/... ./internal/... ./metadata/... ./schema/... ./tiering/...
 
+bench-kafka: ## the README's comparison with a warm Apache Kafka; 20 minutes; needs make tools and 20 GB of disk; LOAD=Fetch,CatchUp runs only those
+	STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) test -v ./integration/cost -run '^$$' -bench '^BenchmarkKafka$$' -benchtime 1x -timeout 45m $(TESTFLAGS) -kafka.load='$(LOAD)'
+
 bench-tier: ## the tier with a store as far away as S3, beside plain requests; LOAD=OneReader runs one load
 	$(STATIC) $(GO) test ./integration/cost -run '^$$' -bench '^BenchmarkTier$$/$(LOAD)' -benchtime 1x -timeout 30m $(TESTFLAGS)
 
@@ -321,7 +324,7 @@ bench-idle: ## CPU, memory and store requests of 6,000 idle partitions, and busy
 bench-partitions: ## CPU seconds of a failover, a start and a drain with 5,000 and 50,000 partitions, and their ratios
 	$(STATIC) $(GO) test -v ./integration/scale -run '^$$' -bench '^BenchmarkGrowth$$/$(LOAD)' -benchtime 1x -timeout 60m $(TESTFLAGS)
 
-bench-mirror: ## a mirror beside MirrorMaker 2 for 2 GB from Kafka (LOAD=Copy), and 10,000 idle mirror partitions (LOAD=Idle)
+bench-mirror: ## a mirror of 2 GB from Kafka (LOAD=Copy), and 10,000 idle mirror partitions (LOAD=Idle)
 	$(STATIC) $(GO) test ./integration/cost -run '^$$' -bench '^BenchmarkMirror$$/$(LOAD)' -benchtime 1x -timeout 20m $(TESTFLAGS)
 
 bench-bucket: ## a bucket topic beside an ordinary one, in three zones with a distant store, also with real clients; seven minutes

@@ -7,27 +7,26 @@
 // It holds tests alone, and does not run with the race detector, which allocates
 // too.
 //
-// # The loads
+// # The comparison with Apache Kafka
 //
-// Strandline and Apache Kafka take turns, after uncounted rounds that warm the JVM. CPU time
-// is that of whole brokers, in user and kernel mode, without the JVM's compiler threads. The
-// benchmarks touch free memory first, because a virtual machine's first write to a page is slow.
+// Only BenchmarkKafka compares speeds with Kafka, and docs/performance.md has its method. Its
+// files begin with kafka_. To add a load, describe it as a workload, pass that to compare, and
+// list it in parts. It then gets the warm-up, whose rule is isWarm.
 //
-//   - Steady: franz-go sends 5,000 records of 10 KB a second for 26 s with acks=all, which
-//     seals one segment.
-//   - Bulk and TLS: one raw connection produces 1.2 GB with five batches in flight, and then
-//     fetches them one at a time.
+// # The other loads
+//
+// CPU time is that of whole brokers, in user and kernel mode. The benchmarks touch free memory
+// first, because a virtual machine's first write to a page is slow.
+//
 //   - Codecs: one raw connection produces JSON events of 200 bytes.
 //   - Replicated: each connection has five batches of 16 KiB in flight, for up to 3 s a round.
-//     DiskAlone writes and syncs three copies without a broker.
-//   - Transactions: each has 100 records over 10 partitions. The JVMs warm up for 28 s.
+//   - Transactions: each has 100 records over 10 partitions.
 //   - Tier: a load moves 1 to 4 GiB in batches of 64 KB. A reader has one fetch in flight, asks
 //     for 1 MiB of each partition, and decodes nothing. The producer sends 1 KB a millisecond.
 //     Plain GETs ask for 8 MiB, and plain PUTs send 16 MiB. The store is in memory and verifies
 //     no checksums. If busy-cores is near the number of cores, they were the limit.
 //   - Attach, a load of Tier: each of 1,000 partitions has one object, and the time runs from the
 //     start of the process. The readers on the source and on the attached broker take turns.
-//   - Mirror: 8 partitions hold uncompressed records of 1 kB. CPU time covers the tool and the
-//     target broker. MirrorMaker logs an error about checkpoints, because they are turned off.
+//   - Mirror: 8 partitions hold uncompressed records of 1 kB.
 //   - Drain: one of four brokers is emptied of a topic with 12 partitions of three replicas.
 package cost

@@ -24,9 +24,8 @@ const (
 
 // BenchmarkDrain empties one of four brokers, which has three quarters of a topic with
 // three replicas. Latency compares a producer's p99 with and without a drain at the
-// default rate. Tiered times the drain of a topic that is 95 % in the tier, and Kafka the
-// same moves with all records on its disks. It needs 13 GiB of disk. With -short it only
-// shows that it works.
+// default rate. Tiered times the drain of a topic that is 95 % in the tier. It needs 13 GiB
+// of disk. With -short it only shows that it works.
 //
 //	go test -run '^$' -bench Drain -benchtime 1x ./integration/cost
 func BenchmarkDrain(b *testing.B) {
@@ -45,7 +44,7 @@ func BenchmarkDrain(b *testing.B) {
 			d.figures.note("p99-ratio", draining/alone)
 			d.refill()
 		}
-		d.report(d.figures)
+		d.figures.report(b)
 	})
 	b.Run("Tiered", func(b *testing.B) {
 		d := startDrained(b, map[string]string{
@@ -65,18 +64,7 @@ func BenchmarkDrain(b *testing.B) {
 			d.figures.note("default-rate-s", d.drain())
 			d.refill()
 		}
-		d.report(d.figures)
-	})
-	b.Run("Kafka", func(b *testing.B) {
-		var addrs []string
-		for _, n := range kit.StartKafkaCluster(b, drainedBroker, "1G") {
-			addrs = append(addrs, n.Addr)
-		}
-		d := newDrained(b, addrs)
-		d.fill(size, nil)
-		d.figures.note("moved-MiB", d.localBytes()/(1<<20))
-		d.figures.note("unthrottled-s", d.reassign())
-		d.report(d.figures)
+		d.figures.report(b)
 	})
 }
 
@@ -84,22 +72,16 @@ func BenchmarkDrain(b *testing.B) {
 type drained struct {
 	trio
 	admin   *kadm.Client
-	cluster *kit.Cluster // nil for Apache Kafka
-}
-
-func newDrained(b *testing.B, addrs []string) *drained {
-	d := &drained{trio: trio{B: b, addrs: addrs, figures: &peer{figures: map[string][]float64{}}}}
-	d.admin = kadm.NewClient(d.client())
-	b.Cleanup(d.admin.Close)
-	return d
+	cluster *kit.Cluster
 }
 
 func startDrained(b *testing.B, set map[string]string) *drained {
 	c := kit.NewCluster(b, 3, set)
 	c.Add(nil)
 	c.Start()
-	d := newDrained(b, c.Addrs())
-	d.cluster = c
+	d := &drained{trio: trio{B: b, addrs: c.Addrs(), figures: figures{}}, cluster: c}
+	d.admin = kadm.NewClient(d.client())
+	b.Cleanup(d.admin.Close)
 	return d
 }
 
@@ -147,28 +129,6 @@ func (d *drained) refill() {
 	d.command("drain", fmt.Sprint(drainedBroker), "--cancel")
 	d.command("rebalance", "--execute", "--rate", "0")
 	kit.Run("sync")
-}
-
-// reassign empties the broker with one request, and returns the seconds until the last move ended.
-func (d *drained) reassign() float64 {
-	topics, err := d.admin.ListTopics(d.Context(), drainTopic)
-	require.NoError(d, err)
-	var moves kadm.AlterPartitionAssignmentsReq
-	for _, p := range topics[drainTopic].Partitions {
-		if i := slices.Index(p.Replicas, drainedBroker); i >= 0 {
-			p.Replicas[i] = slices.DeleteFunc([]int32{1, 2, 3}, func(id int32) bool { return slices.Contains(p.Replicas, id) })[0]
-			moves.Assign(drainTopic, p.Partition, p.Replicas)
-		}
-	}
-	began := time.Now()
-	answers, err := d.admin.AlterPartitionAssignments(d.Context(), moves)
-	require.NoError(d, err)
-	require.NoError(d, answers.Error())
-	kit.Eventually(d, 3*kit.ClusterTimeout, "the moves have ended", func() bool {
-		left, err := d.admin.ListPartitionReassignments(d.Context(), topics.TopicsSet())
-		return err == nil && len(left.Sorted()) == 0
-	})
-	return time.Since(began).Seconds()
 }
 
 // p99While sends 1,000 records of 1 KiB a second to all partitions while work runs. It

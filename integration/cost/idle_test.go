@@ -36,7 +36,8 @@ const (
 // contender is a cluster of one build.
 type contender struct {
 	*kit.Cluster
-	peer
+	name string
+	figures
 }
 
 // BenchmarkIdle runs this tree beside an earlier build, each as three brokers. It reports
@@ -59,7 +60,7 @@ func BenchmarkIdle(b *testing.B) {
 			}
 			load(b, all)
 			for _, c := range all {
-				b.Run(c.name, func(b *testing.B) { (&trio{B: b}).report(&c.peer) })
+				b.Run(c.name, c.report)
 			}
 		})
 	}
@@ -73,7 +74,7 @@ func startContender(b *testing.B, name, binary string, store bool) *contender {
 	if store {
 		set["remote.store.url"] = "file://" + b.TempDir()
 	}
-	c := &contender{kit.NewCluster(b, 3, set), peer{name: name, figures: map[string][]float64{}}}
+	c := &contender{kit.NewCluster(b, 3, set), name, figures{}}
 	for _, n := range c.Nodes {
 		n.Build = binary
 	}
@@ -179,7 +180,7 @@ func busyInTurns(b *testing.B, all []*contender) {
 	for round := range busyRounds {
 		for i := range all {
 			c := all[(i+round)%len(all)]
-			t := &trio{B: b, addrs: c.Addrs(), figures: &c.peer}
+			t := &trio{B: b, addrs: c.Addrs(), figures: c.figures}
 			for _, n := range c.Nodes {
 				t.pids = append(t.pids, n.Pid())
 			}

@@ -2,12 +2,7 @@ package cost
 
 import (
 	"flag"
-	"fmt"
 	"math/rand/v2"
-	"os"
-	"os/exec"
-	"path/filepath"
-	"slices"
 	"testing"
 	"time"
 
@@ -29,14 +24,13 @@ const mirrorRecordBytes = 1000
 //
 //	make bench-mirror
 func BenchmarkMirror(b *testing.B) {
-	b.Run("Copy", mirrorBesideMirrorMaker)
+	b.Run("Copy", copyFromKafka)
 	b.Run("Idle", idleMirror)
 }
 
-// mirrorBesideMirrorMaker copies one topic of random records from Apache Kafka with each tool. Measuring begins when
-// the first record arrives, so the start of Java does not count. CPU time is that of the tool and the target together.
-func mirrorBesideMirrorMaker(b *testing.B) {
-	kit.MirrorMaker(b) // skips before anything starts
+// copyFromKafka copies one topic of random records from Apache Kafka. Measuring begins when
+// the first record arrives. CPU time is that of the target.
+func copyFromKafka(b *testing.B) {
 	kafka := kit.NewKafka(b, b.TempDir(), "1G", nil)
 	kafka.Start()
 	client := connectTo(b, kafka.Addr)
@@ -51,69 +45,19 @@ func mirrorBesideMirrorMaker(b *testing.B) {
 	}
 	require.NoError(b, produced.Err())
 
-	measure := func(name string, tool func(b *testing.B, target *kit.Server) *exec.Cmd) {
-		b.Run(name, func(b *testing.B) {
-			target := kit.Start(b, nil)
-			observer, cmd := connectTo(b, target.Addr), tool(b, target)
-			cmd.Stderr = os.Stderr
-			require.NoError(b, kit.StartChild(cmd))
-			defer func() { _ = cmd.Process.Kill(); _ = cmd.Wait() }()
-			cpu := func() time.Duration {
-				if name == "Mirror" { // the command only creates the mirror
-					return kit.ProcessOf(b, target.Pid()).CPU
-				}
-				return kit.ProcessOf(b, target.Pid()).CPU + kit.ProcessOf(b, cmd.Process.Pid).CPU
-			}
-			early := awaitRecords(b, observer, 1, "orders")
-			require.Less(b, early, records/2, "raise -mirror.mb")
-			began, cpuBefore := time.Now(), cpu()
-			require.Equal(b, records, awaitRecords(b, observer, records, "orders"))
-			mb := float64(records-early) * mirrorRecordBytes / 1e6
-			b.ReportMetric(0, "ns/op")
-			b.ReportMetric(mb/time.Since(began).Seconds(), "MB/s")
-			b.ReportMetric((cpu()-cpuBefore).Seconds()/mb*1000, "CPU-s/GB")
-		})
-	}
-	// The mirror runs first, so a Kafka that is still warming up can only favour MirrorMaker.
-	measure("Mirror", func(b *testing.B, target *kit.Server) *exec.Cmd {
-		return exec.Command(kit.Binary(b), "mirror", "create", "old", "--source", kafka.Addr, "-b", target.Addr)
-	})
-	measure("MirrorMaker", func(b *testing.B, target *kit.Server) *exec.Cmd {
-		path := filepath.Join(b.TempDir(), "mirror-maker.properties")
-		require.NoError(b, os.WriteFile(path, fmt.Appendf(nil, tunedMirrorMaker, kafka.Addr, target.Addr), 0o600))
-		args := kit.MirrorMaker(b)
-		args = args[slices.Index(args, "-cp"):] // without the flags that trade speed for a quick start
-		return exec.Command(kit.Tool(b, "java"), slices.Concat([]string{"-Xmx2G", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error"}, args, []string{path})...)
-	})
+	target := kit.Start(b, nil)
+	observer := connectTo(b, target.Addr)
+	_, stderr, code := target.CLI("", "mirror", "create", "old", "--source", kafka.Addr)
+	require.Zero(b, code, stderr)
+	early := awaitRecords(b, observer, 1, "orders")
+	require.Less(b, early, records/2, "raise -mirror.mb")
+	began, cpuBefore := time.Now(), processCPU(b, target.Pid())
+	require.Equal(b, records, awaitRecords(b, observer, records, "orders"))
+	mb := float64(records-early) * mirrorRecordBytes / 1e6
+	b.ReportMetric(0, "ns/op")
+	b.ReportMetric(mb/time.Since(began).Seconds(), "MB/s")
+	b.ReportMetric((processCPU(b, target.Pid())-cpuBefore).Seconds()/mb*1000, "CPU-s/GB")
 }
-
-// tunedMirrorMaker gives MirrorMaker large batches, and no work but records.
-const tunedMirrorMaker = `
-clusters=kafka,strandline
-kafka.bootstrap.servers=%s
-strandline.bootstrap.servers=%s
-kafka->strandline.enabled=true
-topics=orders
-tasks.max=2
-replication.policy.class=org.apache.kafka.connect.mirror.IdentityReplicationPolicy
-strandline.producer.batch.size=524288
-strandline.producer.linger.ms=20
-kafka.consumer.max.poll.records=5000
-kafka.consumer.receive.buffer.bytes=-1
-strandline.producer.send.buffer.bytes=-1
-emit.heartbeats.enabled=false
-emit.checkpoints.enabled=false
-emit.offset-syncs.enabled=false
-sync.topic.acls.enabled=false
-kafka.plugin.discovery=service_load
-strandline.plugin.discovery=service_load
-replication.factor=1
-checkpoints.topic.replication.factor=1
-heartbeats.topic.replication.factor=1
-offset.storage.replication.factor=1
-config.storage.replication.factor=1
-status.storage.replication.factor=1
-`
 
 // idleMirror reports the CPU use of a broker with idle mirror partitions, beside that of a broker with as many
 // ordinary ones. The source is a third broker. Each partition has one record.

@@ -25,19 +25,27 @@ const workTime = 3 * time.Second
 // a backlog. With -short it only shows that it works.
 //
 //	go test -run '^$' -bench Queue -benchtime 1x ./integration/cost
-func BenchmarkQueue(b *testing.B) { inTurns(b, workOff, nil) }
+func BenchmarkQueue(b *testing.B) {
+	srv := kit.Start(b, map[string]string{"log.remote.storage.enable": "false"})
+	admin := &bench{t: b, conn: kit.Dial(b, srv.Addr)}
+	results := figures{}
+	for range roundsOf(3) {
+		workOff(b, srv, admin.topic(), results)
+	}
+	results.report(b)
+}
 
-func workOff(b *testing.B, p *peer, topic string) {
+func workOff(b *testing.B, srv *kit.Server, topic string, results figures) {
 	batches := backlogBatches
 	if testing.Short() {
 		batches /= 100
 	}
-	conn, req := kit.Dial(b, p.addr), kit.Produce(9, topic, 0, batch(backlogBatchRecords, recordbatch.Options{}))
+	conn, req := kit.Dial(b, srv.Addr), kit.Produce(9, topic, 0, batch(backlogBatchRecords, recordbatch.Options{}))
 	defer conn.Close()
 	for range batches {
 		produced(b, conn.Call(req))
 	}
-	client, err := kgo.NewClient(kgo.SeedBrokers(p.addr))
+	client, err := kgo.NewClient(kgo.SeedBrokers(srv.Addr))
 	require.NoError(b, err)
 	defer client.Close()
 	admin := kadm.NewClient(client)
@@ -51,14 +59,15 @@ func workOff(b *testing.B, p *peer, topic string) {
 		})
 		workers := kit.NewWorkers(b)
 		kit.Run("sync")
-		cpu := servingCPU(b, p.pid)
+		cpu := processCPU(b, srv.Pid())
 		for member := range consumers {
-			conn := kit.Dial(b, p.addr)
+			conn := kit.Dial(b, srv.Addr)
 			workers.Go(func() { q.consume(b, conn, fmt.Sprint("member-", member)) })
 		}
 		workers.Wait()
-		p.note(fmt.Sprint(consumers, "-consumers-records/s"), float64(q.delivered)/q.last.Sub(q.first).Seconds())
-		p.note(fmt.Sprint(consumers, "-consumers-CPU-s/million"), (servingCPU(b, p.pid)-cpu).Seconds()*1e6/float64(q.delivered))
+		cpu = processCPU(b, srv.Pid()) - cpu
+		results.note(fmt.Sprint(consumers, "-consumers-records/s"), float64(q.delivered)/q.last.Sub(q.first).Seconds())
+		results.note(fmt.Sprint(consumers, "-consumers-CPU-s/million"), cpu.Seconds()*1e6/float64(q.delivered))
 	}
 }
 

@@ -1,24 +1,15 @@
 package cost
 
 import (
-	"bufio"
-	"bytes"
 	"context"
 	"encoding/binary"
-	"errors"
 	"fmt"
-	"io"
-	"maps"
-	"net"
-	"os"
 	"slices"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -28,10 +19,9 @@ import (
 
 const (
 	// A round runs each of the four loads once.
-	replicatedTurns, replicatedRounds, jvmWarmRounds = 2, 2, 4
+	replicatedRounds = 4
 	// A load ends at the first of these bounds.
 	loadTime, loadBytes = 3 * time.Second, 500e6
-	requestsInFlight    = 5
 )
 
 // trio is a cluster of three brokers. Node i is at index i-1.
@@ -39,95 +29,36 @@ type trio struct {
 	*testing.B
 	addrs   []string
 	pids    []int
-	figures *peer
+	figures figures
 }
 
-// BenchmarkReplicated compares three brokers with three of Apache Kafka, at replication
-// factor 3 and acks=all. Only one cluster runs at a time. It reports throughput, latency
-// and CPU time for batches of 16 KiB, and the time from send to delivery. With -short
-// it runs one cold round, which only shows that it works.
+// BenchmarkReplicated measures three brokers at replication factor 3 and acks=all. It reports
+// throughput, latency and CPU time for batches of 16 KiB, and the time from send to delivery.
+// With -short it runs one round.
 //
 //	go test -run '^$' -bench Replicated -benchtime 1x ./integration/cost
 func BenchmarkReplicated(b *testing.B) {
-	triosInTurns(b, (*trio).turn)
-	b.Run("DiskAlone", threeCopies)
-}
-
-// threeCopies writes and syncs three files at once, without a network or a broker. No
-// cluster on this one disk can sustain a higher rate.
-func threeCopies(b *testing.B) {
-	t, disk := trio{B: b}, &peer{figures: map[string][]float64{}}
-	block, dir := bytes.Repeat(batch(150, recordbatch.Options{}), 16), b.TempDir()
-	for range replicatedTurns * replicatedRounds {
-		release := prepareLoad(b, 4*loadBytes)
-		start, writers := time.Now(), kit.NewWorkers(b)
-		for range 3 {
-			writers.Go(func() {
-				f, err := os.CreateTemp(dir, "")
-				for n := 0; err == nil && n < loadBytes; n += len(block) {
-					_, err = f.Write(block)
-				}
-				require.NoError(b, errors.Join(err, f.Sync(), f.Close()))
-			})
-		}
-		writers.Wait()
-		disk.note("MB/s", loadBytes/1e6/time.Since(start).Seconds())
-		release()
-	}
-	t.report(disk)
-}
-
-// triosInTurns calls run on a new cluster of each kind in turn.
-func triosInTurns(b *testing.B, run func(t *trio, p *peer, warm, rounds int)) {
-	ours, kafka := &peer{name: "Strandline", figures: map[string][]float64{}}, &peer{name: "Kafka", figures: map[string][]float64{}}
-	turns, rounds, warm := replicatedTurns, replicatedRounds, jvmWarmRounds
-	if testing.Short() {
-		turns, rounds, warm = 1, 1, 0
-	}
-	for turn := range turns {
-		b.Run(fmt.Sprint(ours.name, turn+1), func(b *testing.B) {
-			t := trio{B: b}
-			for _, n := range kit.StartCluster(b, 3, map[string]string{"log.remote.storage.enable": "false"}).Nodes {
-				t.addrs, t.pids = append(t.addrs, n.Addr), append(t.pids, n.Pid())
-			}
-			run(&t, ours, 0, rounds)
-		})
-		b.Run(fmt.Sprint(kafka.name, turn+1), func(b *testing.B) {
-			t := trio{B: b}
-			for _, n := range kit.StartKafkaCluster(b, 3, "1G") {
-				t.addrs, t.pids = append(t.addrs, n.Addr), append(t.pids, n.Pid())
-			}
-			run(&t, kafka, warm, rounds)
-		})
-	}
-}
-
-// turn runs rounds and reports the medians of all of p's rounds so far.
-func (t *trio) turn(p *peer, warm, rounds int) {
+	t := startTrio(b)
 	one, many := t.topic("one", 1), t.topic("many", 6)
 	t.topic("stream", 1)
 	var streamed int64
-	for round := range warm + rounds {
-		t.figures = p
-		if round < warm {
-			t.figures = &peer{figures: map[string][]float64{}}
-		}
+	for range roundsOf(replicatedRounds) {
 		t.flood("one", one, 1)
 		t.flood("many", many, 50)
 		for _, perSecond := range []int{1000, 20_000} {
 			streamed += t.stream("stream", streamed, perSecond)
 		}
 	}
-	t.report(p)
+	t.figures.report(b)
 }
 
-func (t *trio) report(p *peer) {
-	t.ReportMetric(0, "ns/op")
-	for _, unit := range slices.Sorted(maps.Keys(p.figures)) {
-		all := slices.Sorted(slices.Values(p.figures[unit]))
-		t.Logf("%s: %.2f", unit, p.figures[unit])
-		t.ReportMetric((all[(len(all)-1)/2]+all[len(all)/2])/2, unit)
+func startTrio(b *testing.B) *trio {
+	t := &trio{B: b, figures: figures{}}
+	for _, n := range kit.StartCluster(b, 3, map[string]string{"log.remote.storage.enable": "false"}).Nodes {
+		t.addrs = append(t.addrs, n.Addr)
+		t.pids = append(t.pids, n.Pid())
 	}
+	return t
 }
 
 func (t *trio) client(opts ...kgo.Opt) *kgo.Client {
@@ -162,72 +93,27 @@ func (t *trio) topic(name string, partitions int32) (leaders []string) {
 	return leaders
 }
 
-func (t *trio) cpu() (sum time.Duration) {
-	for _, pid := range t.pids {
-		sum += servingCPU(t, pid)
-	}
-	return sum
-}
+func (t *trio) cpu() time.Duration { return processCPU(t, t.pids...) }
 
 // flood produces as fast as the cluster acknowledges.
 func (t *trio) flood(topic string, leaders []string, conns int) {
-	records := batch(150, recordbatch.Options{})
-	latencies, errs := make([][]float64, conns), make([]error, conns)
-	var clients sync.WaitGroup
-	defer prepareLoad(t, 4*loadBytes)()
-	start, cpu := time.Now(), t.cpu()
-	for i := range conns {
-		req := kit.Produce(8, topic, int32(i%len(leaders)), records)
-		req.Acks = -1
-		clients.Go(func() { latencies[i], errs[i] = pipeline(leaders[i%len(leaders)], req, loadBytes/len(records)/conns) })
+	p := rawProducer{
+		topic:       topic,
+		batch:       batch(150, recordbatch.Options{}),
+		connections: conns,
+		lasting:     loadTime,
+		bytesMax:    loadBytes,
 	}
-	clients.Wait()
-	took, cpu := time.Since(start), t.cpu()-cpu
-	require.NoError(t, errors.Join(errs...))
-	all := slices.Sorted(slices.Values(slices.Concat(latencies...)))
-	gigabytes := float64(len(all)*len(records)) / 1e9
+	defer prepareLoad(t, 4*loadBytes)()
+	before := t.cpu()
+	all, took, err := p.run(leaders)
+	require.NoError(t, err)
+	cpu := t.cpu() - before
+	gigabytes := float64(len(all)*len(p.batch)) / 1e9
 	t.figures.note(fmt.Sprintf("%dconn-MB/s", conns), 1000*gigabytes/took.Seconds())
 	t.figures.note(fmt.Sprintf("%dconn-p99-ms", conns), all[len(all)*99/100])
 	t.figures.note(fmt.Sprintf("%dconn-CPU-s/GB", conns), cpu.Seconds()/gigabytes)
 	kit.Run("sync") // its dirty pages do not fall into the next load
-}
-
-// pipeline sends a request up to count times and returns the latencies in ms.
-func pipeline(addr string, req *kmsg.ProduceRequest, count int) (latencies []float64, err error) {
-	conn, err := net.Dial("tcp", addr)
-	if err != nil {
-		return nil, err
-	}
-	defer conn.Close()
-	start := time.Now()
-	_ = conn.SetDeadline(start.Add(kit.ClusterTimeout))
-	frame, reader, resp := kmsg.NewRequestFormatter().AppendRequest(nil, req, 0), bufio.NewReader(conn), kmsg.ProduceResponse{Version: req.Version}
-	var sent []time.Time
-	for buffer := make([]byte, 4096); ; {
-		for len(sent) < min(len(latencies)+requestsInFlight, count) && time.Since(start) < loadTime {
-			sent = append(sent, time.Now())
-			if _, err := conn.Write(frame); err != nil {
-				return nil, err
-			}
-		}
-		if len(latencies) == len(sent) {
-			return latencies, nil
-		}
-		if _, err := io.ReadFull(reader, buffer[:8]); err != nil {
-			return nil, err
-		}
-		body := buffer[:binary.BigEndian.Uint32(buffer)-4]
-		if _, err := io.ReadFull(reader, body); err != nil {
-			return nil, err
-		}
-		if err := resp.ReadFrom(body); err != nil {
-			return nil, err
-		}
-		if err := kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode); err != nil {
-			return nil, err
-		}
-		latencies = append(latencies, time.Since(sent[len(latencies)]).Seconds()*1000)
-	}
 }
 
 // stream sends records of 100 B at a fixed rate and returns their number.

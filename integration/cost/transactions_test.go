@@ -18,19 +18,16 @@ import (
 const (
 	txnRecords, txnPartitions = 100, 10
 	txnProducersMax           = 20
-	// txnWarmTime is how long all producers run for each round of warming.
-	txnWarmTime = 7 * time.Second
 )
 
-// BenchmarkTransactions compares the clusters of BenchmarkReplicated. Each of 1 or 20
+// BenchmarkTransactions measures the cluster of BenchmarkReplicated. Each of 1 or 20
 // franz-go producers commits 100 records of 100 B over 10 partitions, again and again.
 // The commit time includes sending the records, as in Java's commitTransaction. The
 // EndTxn time is its last request alone.
 //
 //	go test -run '^$' -bench Transactions -benchtime 1x ./integration/cost
-func BenchmarkTransactions(b *testing.B) { triosInTurns(b, (*trio).transactionsTurn) }
-
-func (t *trio) transactionsTurn(p *peer, warm, rounds int) {
+func BenchmarkTransactions(b *testing.B) {
+	t := startTrio(b)
 	t.topic("out", txnPartitions)
 	producers := make([]*kgo.Client, txnProducersMax)
 	for i := range producers {
@@ -39,15 +36,14 @@ func (t *trio) transactionsTurn(p *peer, warm, rounds int) {
 		defer producers[i].Close()
 	}
 	// The first transactions create the coordinators and open the connections.
-	t.figures = &peer{figures: map[string][]float64{}}
-	t.transact(producers, time.Duration(warm)*txnWarmTime)
+	t.transact(producers, 0)
+	clear(t.figures)
 	kit.Run("sync")
-	t.figures = p
-	for range rounds {
+	for range roundsOf(replicatedRounds) {
 		t.transact(producers[:1], loadTime)
 		t.transact(producers, loadTime)
 	}
-	t.report(p)
+	t.figures.report(b)
 }
 
 // transact has each producer commit transactions for a time, and at least one.

@@ -111,6 +111,14 @@ func removeJavaFolder() {
 	}
 }
 
+// KafkaClassPath returns the arguments with which java finds Apache Kafka's tools, and logs
+// only their warnings.
+func KafkaClassPath(t testing.TB) []string {
+	t.Helper()
+	libs := kafkaLibs(t)
+	return []string{"-Dlog4j2.configurationFile=" + filepath.Join(libs, "log4j2.yaml"), "-cp", libs + "/*"}
+}
+
 // KafkaStreams has the jars of Kafka Streams and of its store, which JavaClass
 // takes besides those of the clients.
 func KafkaStreams(t testing.TB) []string {

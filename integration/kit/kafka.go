@@ -24,6 +24,7 @@ type Kafka struct {
 	t      testing.TB
 	props  string
 	heap   string
+	flags  []string // further flags of the JVM
 	cmd    *exec.Cmd
 	exited chan struct{}
 
@@ -39,8 +40,22 @@ func NewKafka(t testing.TB, dir, heap string, set map[string]string) *Kafka {
 	return newKafka(t, dir, heap, FreeAddr(t), FreeAddr(t), set)
 }
 
-// StartKafkaCluster starts voters and waits until each lists all of them as brokers.
-func StartKafkaCluster(t testing.TB, voters int, heap string) (nodes []*Kafka) {
+// measuredFlags are the JVM's flags for a broker whose speed is measured.
+var measuredFlags = []string{
+	// Kafka's start script sets these.
+	"-XX:MaxGCPauseMillis=20",
+	"-XX:InitiatingHeapOccupancyPercent=35",
+	"-XX:+ExplicitGCInvokesConcurrent",
+	"-XX:MaxInlineLevel=15",
+	// Kafka's manual suggests this. With small regions, a request of 1 MB is costly to allocate.
+	"-XX:G1HeapRegionSize=16M",
+	// The CPU time of a compiler thread can be read only while it lives.
+	"-XX:-UseDynamicNumberOfCompilerThreads",
+}
+
+// StartKafkaCluster starts voters for a measurement, and waits until each lists all of them as
+// brokers. Each has the properties in set, and the heap of 1 GB that Kafka's start script gives it.
+func StartKafkaCluster(t testing.TB, voters int, set map[string]string) (nodes []*Kafka) {
 	t.Helper()
 	var controllers, entries []string
 	for i := range voters {
@@ -48,10 +63,13 @@ func StartKafkaCluster(t testing.TB, voters int, heap string) (nodes []*Kafka) {
 		entries = append(entries, fmt.Sprintf("%d@%s", i+1, controllers[i]))
 	}
 	for i, controller := range controllers {
-		nodes = append(nodes, newKafka(t, t.TempDir(), heap, FreeAddr(t), controller, map[string]string{
-			"node.id": fmt.Sprint(i + 1), "controller.quorum.voters": strings.Join(entries, ","),
-			"transaction.state.log.replication.factor": fmt.Sprint(min(voters, 3)), "transaction.state.log.min.isr": fmt.Sprint(min(voters, 2)),
-		}))
+		k := newKafka(t, t.TempDir(), "1G", FreeAddr(t), controller, map[string]string{
+			"node.id":                  fmt.Sprint(i + 1),
+			"controller.quorum.voters": strings.Join(entries, ","),
+		})
+		k.Set(set)
+		k.flags = measuredFlags
+		nodes = append(nodes, k)
 	}
 	for _, k := range nodes {
 		k.Spawn()
@@ -105,7 +123,13 @@ func configureKafka(t testing.TB, dir, heap, addr string, defaults, set map[stri
 	t.Helper()
 	k := &Kafka{Dir: dir, Addr: addr, t: t, heap: heap, props: filepath.Join(dir, "server.properties"), settings: defaults}
 	k.Set(set)
-	t.Cleanup(k.Kill)
+	t.Cleanup(func() {
+		k.Kill()
+		if t.Failed() {
+			log, _ := os.ReadFile(filepath.Join(dir, "out.log"))
+			t.Logf("Kafka's log:\n%s", tail(string(log), 4000))
+		}
+	})
 	return k
 }
 
@@ -132,6 +156,7 @@ func (k *Kafka) Spawn() {
 	} else if k.QuickStart {
 		flags = javaFlags(k.t, kafkaArchive)
 	}
+	flags = append(flags, k.flags...)
 	k.cmd = exec.Command(Tool(k.t, "java"), append(flags, "-Xms"+k.heap, "-Xmx"+k.heap,
 		"-Dlog4j2.configurationFile="+filepath.Join(libs, "log4j2.yaml"), "-cp", libs+"/*", class, k.props)...)
 	out, err := os.OpenFile(filepath.Join(k.Dir, "out.log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)

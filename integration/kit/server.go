@@ -195,7 +195,7 @@ func (s *Server) Spawn() {
 	s.cmd.Stderr = log
 	// Linux shares the processors by session (autogroup). In a session of its own the
 	// server's low-priority threads yield to the server, and not to every other test.
-	// The long forms measure beside Apache Kafka, so there both stay in the test's session.
+	// The long forms measure, so there it stays in the test's session, as Apache Kafka does.
 	s.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: !Long()}
 	if err := StartChild(s.cmd); err != nil {
 		s.t.Fatal(err)

@@ -129,7 +129,7 @@ func KafkaTool(t testing.TB, stdin, class string, args ...string) (stdout, stder
 			return out, errOut, code
 		}
 	}
-	return run(stdin, java, slices.Concat(javaFlags(t, kafkaArchive), []string{"-Dlog4j2.configurationFile=" + filepath.Join(libs, "log4j2.yaml"), "-cp", libs + "/*", class}, args)...)
+	return run(stdin, java, slices.Concat(javaFlags(t, kafkaArchive), KafkaClassPath(t), []string{class}, args)...)
 }
 
 // patient raises the timeout of kafka-consumer-groups. On a busy machine, loading

@@ -1,6 +1,8 @@
 package cost
 
 import (
+	"errors"
+	"io"
 	"os"
 	"testing"
 
@@ -32,4 +34,45 @@ func prepareLoad(t testing.TB, bytes int) (release func()) {
 		require.NoError(t, unix.Madvise(memory[at+page:at+hugePage], unix.MADV_DONTNEED))
 	}
 	return func() { require.NoError(t, unix.Munmap(memory)) }
+}
+
+// cacheFiller keeps the page cache full, as it is on a broker that has run for a day. New
+// pages then replace cached ones, which a virtual machine has not returned to its host.
+// Unlike prepareLoad, this serves a load that writes and deletes without a bound.
+type cacheFiller struct {
+	file *os.File // has only holes, which take page cache but no disk space
+	size int64
+}
+
+func newCacheFiller(t testing.TB) *cacheFiller {
+	file, err := os.CreateTemp(t.TempDir(), "")
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = file.Close() })
+	return &cacheFiller{file: file}
+}
+
+// fill reads as many new bytes as the machine has free memory.
+func (c *cacheFiller) fill(t testing.TB) {
+	var machine unix.Sysinfo_t
+	require.NoError(t, unix.Sysinfo(&machine))
+	free := int64(machine.Freeram) * int64(machine.Unit)
+	if testing.Short() {
+		free = min(free, mib)
+	}
+	c.size += free
+	require.NoError(t, c.file.Truncate(c.size))
+	readToEnd(t, c.file)
+}
+
+// readToEnd reads 1 MiB at a time, and returns the number of bytes.
+func readToEnd(t testing.TB, file *os.File) (bytes int) {
+	buffer := make([]byte, mib)
+	for {
+		n, err := file.Read(buffer)
+		if errors.Is(err, io.EOF) {
+			return bytes
+		}
+		require.NoError(t, err)
+		bytes += n
+	}
 }

@@ -1,0 +1,179 @@
+package cost
+
+import (
+	"maps"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/integration/kit"
+)
+
+// sharedSettings returns what both sides set.
+func sharedSettings() map[string]string {
+	return map[string]string{
+		// Retention deletes files within the turn that made them due.
+		"log.initial.task.delay.ms":       "0",
+		"log.retention.check.interval.ms": "500",
+		"log.segment.delete.delay.ms":     "100",
+		// The kernel sizes the buffers. Kafka's default of 100 KiB would hold it back.
+		"socket.send.buffer.bytes":    "-1",
+		"socket.receive.buffer.bytes": "-1",
+	}
+}
+
+// side is the cluster of Strandline or of Kafka.
+type side struct {
+	name   string
+	nodes  []node // broker i is at index i-1
+	topics map[string]bool
+}
+
+type node struct {
+	process
+	addr, dir string
+}
+
+type process interface {
+	Pid() int
+	Kill()
+	Spawn()
+}
+
+func startStrandline(b *testing.B, brokers int) *side {
+	set := sharedSettings()
+	set["log.remote.storage.enable"] = "false"
+	s := &side{name: "Strandline", topics: map[string]bool{}}
+	for _, n := range kit.StartCluster(b, brokers, set).Nodes {
+		s.nodes = append(s.nodes, node{n, n.Addr, n.Dir})
+	}
+	return s
+}
+
+func startKafka(b *testing.B, brokers int) *side {
+	set := sharedSettings()
+	set["replica.socket.receive.buffer.bytes"] = "-1"
+	s := &side{name: "Kafka", topics: map[string]bool{}}
+	for _, n := range kit.StartKafkaCluster(b, brokers, set) {
+		s.nodes = append(s.nodes, node{n, n.Addr, n.Dir})
+	}
+	return s
+}
+
+func (s *side) pids() (pids []int) {
+	for _, n := range s.nodes {
+		pids = append(pids, n.Pid())
+	}
+	return pids
+}
+
+// admin returns a new client, which has no cached metadata. The caller closes it.
+func (s *side) admin(b *testing.B) *kadm.Client {
+	admin, err := kadm.NewOptClient(kgo.SeedBrokers(s.nodes[0].addr))
+	require.NoError(b, err)
+	return admin
+}
+
+// ensureTopic creates a topic with a replica on every broker, unless an earlier part has.
+func (s *side) ensureTopic(b *testing.B, topic string, partitions int32, configs map[string]int) (created bool) {
+	if s.topics[topic] {
+		return false
+	}
+	set := map[string]*string{}
+	for key, value := range configs {
+		set[key] = new(strconv.Itoa(value))
+	}
+	admin := s.admin(b)
+	defer admin.Close()
+	_, err := admin.CreateTopic(b.Context(), partitions, int16(len(s.nodes)), set, topic)
+	require.NoError(b, err)
+	s.topics[topic] = true
+	s.leaders(b, topic)
+	s.logStart(b, topic) // waits until the leaders serve
+	return true
+}
+
+func (s *side) deleteTopics(b *testing.B) {
+	admin := s.admin(b)
+	defer admin.Close()
+	for topic := range s.topics {
+		_, err := admin.DeleteTopic(b.Context(), topic)
+		require.NoError(b, err)
+	}
+	clear(s.topics)
+}
+
+// leaders returns the address of each partition's leader. It waits until all brokers agree on
+// them, and all replicas are in sync.
+func (s *side) leaders(b *testing.B, topic string) (addrs []string) {
+	kit.Eventually(b, 3*time.Minute, s.name+" has all replicas of "+topic+" in sync", func() bool {
+		addrs = s.leadersKnownTo(s.nodes[0], topic)
+		disagrees := func(n node) bool { return !slices.Equal(addrs, s.leadersKnownTo(n, topic)) }
+		return len(addrs) > 0 && !slices.ContainsFunc(s.nodes[1:], disagrees)
+	})
+	return addrs
+}
+
+// leadersKnownTo returns nothing unless the broker answers, and lists all replicas as in sync.
+func (s *side) leadersKnownTo(n node, topic string) []string {
+	conn, err := dialRaw(n.addr, 0)
+	if err != nil {
+		return nil
+	}
+	defer conn.Close()
+	resp, err := conn.call(&kmsg.MetadataRequest{Version: 8})
+	if err != nil {
+		return nil
+	}
+	partitions := kit.PartitionsOf(resp.(*kmsg.MetadataResponse), topic)
+	addrs := make([]string, len(partitions))
+	for _, p := range partitions {
+		if p.Leader < 1 || len(p.ISR) < len(s.nodes) {
+			return nil
+		}
+		addrs[p.Partition] = s.nodes[p.Leader-1].addr
+	}
+	return addrs
+}
+
+// logStart returns the lowest start offset of a topic's partitions.
+func (s *side) logStart(b *testing.B, topic string) int64 {
+	var offsets []int64
+	kit.Eventually(b, kit.ClusterTimeout, s.name+" lists the offsets of "+topic, func() bool {
+		admin := s.admin(b)
+		defer admin.Close()
+		starts, err := admin.ListStartOffsets(b.Context(), topic)
+		if err != nil || starts.Error() != nil {
+			return false
+		}
+		starts.Each(func(o kadm.ListedOffset) { offsets = append(offsets, o.Offset) })
+		return len(offsets) > 0
+	})
+	return slices.Min(offsets)
+}
+
+// segments returns the first broker's files with the records of partition 0, oldest first.
+func (s *side) segments(b *testing.B, topic string) (paths []string) {
+	dir := filepath.Join(s.nodes[0].dir, "logs", topic+"-0")
+	for _, name := range slices.Sorted(maps.Keys(kit.Files(b, dir, ".log"))) {
+		paths = append(paths, filepath.Join(dir, name))
+	}
+	require.NotEmpty(b, paths, dir)
+	return paths
+}
+
+// residentMB returns the mean resident memory of the brokers.
+func (s *side) residentMB(b *testing.B) float64 {
+	var bytes int64
+	for _, pid := range s.pids() {
+		bytes += kit.ProcessOf(b, pid).ResidentBytes
+	}
+	return float64(bytes) / 1e6 / float64(len(s.nodes))
+}

@@ -1,0 +1,160 @@
+package cost
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sys/unix"
+
+	"strandline/integration/kit"
+)
+
+var kafkaLoads = flag.String("kafka.load", "", "the loads of BenchmarkKafka, separated by commas; all if empty")
+
+// comparisonDiskBytes is more than the logs of both sides ever take together.
+const comparisonDiskBytes = 20e9
+
+// part is a load that LOAD can name.
+type part struct {
+	name    string
+	brokers int
+	run     func(*comparison, *testing.B)
+}
+
+// Parts with the same number of brokers share them. Failover is last, because it restarts them.
+var parts = []part{
+	{"Produce", 1, (*comparison).produce},
+	{"Fetch", 1, (*comparison).fetchCached},
+	{"CatchUp", 1, (*comparison).catchUp},
+	{"Saturation", 3, (*comparison).saturation},
+	{"Steady", 3, (*comparison).steady},
+	{"Java", 3, (*comparison).producerPerformance},
+	{"Failover", 3, (*comparison).failover},
+}
+
+// BenchmarkKafka prints the comparisons with Apache Kafka for README.md and docs/performance.md,
+// which has the method. A part that fails does not stop the others. With -short it only shows
+// that it works.
+//
+//	make bench-kafka
+func BenchmarkKafka(b *testing.B) {
+	chosen := chosenParts(b)
+	requireDisk(b)
+	kit.KafkaClassPath(b) // skips before anything starts
+	// Otherwise each Strandline broker has its own session, and so a larger share of the cores.
+	b.Setenv("STRANDLINE_LONG", "1")
+	c := &comparison{
+		began:  time.Now(),
+		filler: newCacheFiller(b),
+	}
+	c.logf("%d cores, logs in %s", runtime.NumCPU(), os.TempDir())
+	if testing.Short() {
+		c.warn("This is the short form. Its figures mean nothing.")
+	}
+	for _, brokers := range []int{1, 3} {
+		group := slices.DeleteFunc(slices.Clone(chosen), func(p part) bool { return p.brokers != brokers })
+		if len(group) == 0 {
+			continue
+		}
+		b.Run(fmt.Sprint("Brokers", brokers), func(b *testing.B) {
+			c.ours = startStrandline(b, brokers)
+			c.kafka = startKafka(b, brokers)
+			for _, p := range group {
+				if !b.Run(p.name, func(b *testing.B) { p.run(c, b) }) {
+					c.warn("%s failed, so rows are missing.", p.name)
+				}
+			}
+		})
+	}
+	c.logf("done")
+	c.printTables()
+}
+
+func chosenParts(b *testing.B) []part {
+	if *kafkaLoads == "" {
+		return parts
+	}
+	var known []string
+	for _, p := range parts {
+		known = append(known, p.name)
+	}
+	names := strings.Split(*kafkaLoads, ",")
+	for _, name := range names {
+		if !slices.Contains(known, name) {
+			b.Fatalf("there is no load %q; choose from %s", name, strings.Join(known, ","))
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(parts), func(p part) bool { return !slices.Contains(names, p.name) })
+}
+
+func requireDisk(b *testing.B) {
+	var fs unix.Statfs_t
+	require.NoError(b, unix.Statfs(os.TempDir(), &fs))
+	needed := scaled(comparisonDiskBytes)
+	if fs.Type == unix.TMPFS_MAGIC || int(fs.Bavail)*int(fs.Bsize) < needed {
+		b.Fatalf("set TMPDIR to a folder on a disk with %.1f GB free", float64(needed)/1e9)
+	}
+}
+
+// scaled shrinks a size for the short form.
+func scaled(bytes int) int {
+	if testing.Short() {
+		return bytes / 128
+	}
+	return bytes
+}
+
+// comparison is one run of BenchmarkKafka.
+type comparison struct {
+	began       time.Time
+	filler      *cacheFiller
+	ours, kafka *side
+	// capacity is Kafka's median MB/s at saturation, or 0 until that is measured.
+	capacity float64
+
+	readmeRows, allRows, warnings []string
+}
+
+func (c *comparison) sides() []*side { return []*side{c.ours, c.kafka} }
+
+func (c *comparison) logf(format string, args ...any) {
+	fmt.Printf("%4.0f s  %s\n", time.Since(c.began).Seconds(), fmt.Sprintf(format, args...))
+}
+
+// warn prints a reason to doubt the figures, now and again below the tables.
+func (c *comparison) warn(format string, args ...any) {
+	warning := "WARNING: " + fmt.Sprintf(format, args...)
+	c.warnings = append(c.warnings, warning)
+	c.logf("%s", warning)
+}
+
+// addRows prints a row for each unit. The README leaves out the units in details.
+func (c *comparison) addRows(load string, results map[*side]figures, units, details []string) {
+	for _, unit := range slices.Concat(units, details) {
+		row := func(cell func([]float64) string) string {
+			ours, kafka := results[c.ours][unit], results[c.kafka][unit]
+			return fmt.Sprintf("| %s: %s | %s | %s |", load, unit, cell(ours), cell(kafka))
+		}
+		fmt.Println(row(medianAndRange))
+		c.allRows = append(c.allRows, row(medianAndRange))
+		if slices.Contains(units, unit) {
+			c.readmeRows = append(c.readmeRows, row(func(v []float64) string { return rounded(median(v)) }))
+		}
+	}
+}
+
+func (c *comparison) printTables() {
+	header := "| load | Strandline | Kafka " + kit.KafkaVersion + " |\n|---|--:|--:|\n"
+	fmt.Printf("\nFor docs/performance.md:\n\n%s%s\n", header, strings.Join(c.allRows, "\n"))
+	fmt.Printf("\nFor README.md:\n\n%s%s\n\n", header, strings.Join(c.readmeRows, "\n"))
+	for _, warning := range c.warnings {
+		fmt.Println(warning)
+	}
+}

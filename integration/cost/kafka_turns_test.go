@@ -1,0 +1,209 @@
+package cost
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sys/unix"
+)
+
+// The units of the figures, as the tables name them.
+const (
+	unitRate      = "MB/s"
+	unitCPU       = "CPU-s/GB"
+	unitP50       = "p50, ms"
+	unitP99       = "p99, ms"
+	unitP999      = "p99.9, ms"
+	unitMemory    = "MB of memory per broker"
+	unitPlainRead = "MB/s of a plain read"
+	unitSeconds   = "seconds"
+	// These appear only in the line of each turn.
+	unitCompiler = "compiler, %"
+	unitOther    = "idle side, % of a core"
+	unitDisk     = "from the disk, %"
+)
+
+const comparedRounds, turnAttempts = 5, 3
+
+// workload is a load that both sides get.
+type workload struct {
+	name  string
+	topic string
+	// deletes says that retention must be deleting from the topic during the rounds.
+	deletes bool
+	// step and round are the lengths of a turn, during the warm-up and after it.
+	step, round time.Duration
+	// warmUpMax bounds Kafka's warm-up. The bounds together keep the run within half an hour.
+	warmUpMax time.Duration
+	run       func(t *turn) error
+	// after, if set, adds values to a counted turn once its CPU time has been read.
+	after func(t *turn)
+	// units and details are the rows, as for addRows.
+	units, details []string
+}
+
+// turn is one side's load for some seconds.
+type turn struct {
+	*side
+	leaderAddrs []string
+	lasting     time.Duration
+	counted     bool // false during the warm-up
+
+	// The load sets bytes and took, and may add values by unit.
+	bytes  int
+	took   time.Duration
+	values map[string]float64
+}
+
+// compare warms both sides, gives them turns, and adds the rows.
+func (c *comparison) compare(b *testing.B, w workload) map[*side]figures {
+	if testing.Short() {
+		w.step = time.Second
+		w.round = time.Second
+		w.warmUpMax = 5 * time.Second
+	}
+	c.warmKafka(b, w)
+	c.warmStrandline(b, w)
+	results := map[*side]figures{}
+	starts := map[*side]int64{}
+	for _, s := range c.sides() {
+		results[s] = figures{}
+		starts[s] = s.logStart(b, w.topic)
+	}
+	for _, s := range c.inTurns(comparedRounds) {
+		c.settle(b)
+		for unit, value := range c.takeTurn(b, w, s, true) {
+			results[s].note(unit, value)
+		}
+	}
+	for s, start := range starts {
+		if w.deletes && (start == 0 || s.logStart(b, w.topic) == start) {
+			c.warn("%s: %s's retention did not delete throughout the rounds.", w.name, s.name)
+		}
+	}
+	c.addRows(w.name, results, w.units, w.details)
+	return results
+}
+
+// inTurns lists both sides in each round. Their order alternates, so that a drift of the
+// machine's speed favours neither.
+func (c *comparison) inTurns(rounds int) (turns []*side) {
+	order := c.sides()
+	for range roundsOf(rounds) {
+		slices.Reverse(order)
+		turns = append(turns, order...)
+	}
+	return turns
+}
+
+// isFilled reports whether the topic has reached the size that it keeps under the load.
+func (w workload) isFilled(b *testing.B, s *side) bool {
+	return !w.deletes || s.logStart(b, w.topic) > 0
+}
+
+// warmStrandline only fills the topic and the caches, because there is no code to compile.
+func (c *comparison) warmStrandline(b *testing.B, w workload) {
+	c.takeTurn(b, w, c.ours, false)
+	for began := time.Now(); !w.isFilled(b, c.ours) && time.Since(began) < w.warmUpMax/4; {
+		c.takeTurn(b, w, c.ours, false)
+	}
+}
+
+// warmKafka runs the load until isWarm holds, and prints the series.
+func (c *comparison) warmKafka(b *testing.B, w workload) {
+	var costs, compiling []float64
+	c.filler.fill(b) // the first time is slow, and must not count against the bound
+	began := time.Now()
+	for !isWarm(costs, compiling) || !w.isFilled(b, c.kafka) {
+		if time.Since(began) >= w.warmUpMax {
+			c.warn("%s: Kafka's warm-up hit its bound of %v, so Kafka may not be warm.", w.name, w.warmUpMax)
+			break
+		}
+		values := c.takeTurn(b, w, c.kafka, false)
+		costs = append(costs, values[unitCPU])
+		compiling = append(compiling, values[unitCompiler]/100)
+	}
+	c.logf("%s: Kafka's CPU-s/GB in %.0f s of warm-up: %.3g", w.name, time.Since(began).Seconds(), costs)
+	c.logf("%s: its compiler's share of the CPU time: %.2f", w.name, compiling)
+}
+
+// settle keeps the last turn's deletions and compilations out of the next one. It waits until
+// all brokers together use under a fifth of a core, but for at most three seconds.
+func (c *comparison) settle(b *testing.B) {
+	const watched = 750 * time.Millisecond // longer than retention takes to come round
+	pids := slices.Concat(c.ours.pids(), c.kafka.pids())
+	for range 4 {
+		before := processCPU(b, pids...)
+		<-time.After(watched)
+		if processCPU(b, pids...)-before < watched/5 {
+			return
+		}
+	}
+}
+
+// takeTurn prints and returns a turn's values by unit. If a request fails, as after an
+// election, it warns and repeats the turn.
+func (c *comparison) takeTurn(b *testing.B, w workload, s *side, counted bool) map[string]float64 {
+	phase, lasting := "warm-up", w.step
+	if counted {
+		phase, lasting = "round", w.round
+	}
+	for attempt := 1; ; attempt++ {
+		unix.Sync()
+		c.filler.fill(b)
+		t := &turn{
+			side:        s,
+			leaderAddrs: s.leaders(b, w.topic),
+			lasting:     lasting,
+			counted:     counted,
+			values:      map[string]float64{},
+		}
+		err := c.measure(b, w, t)
+		if err == nil {
+			c.logf("%s, %s, %s: %s", w.name, s.name, phase, describeValues(t.values))
+			return t.values
+		}
+		require.Less(b, attempt, turnAttempts, "%s: %v", s.name, err)
+		c.warn("%s: %s failed in a %s, and repeats the turn: %v", w.name, s.name, phase, err)
+		c.settle(b)
+	}
+}
+
+// measure runs the load, and adds the values that every load has.
+func (c *comparison) measure(b *testing.B, w workload, t *turn) error {
+	idle := c.ours
+	if t.side == c.ours {
+		idle = c.kafka
+	}
+	began := time.Now()
+	idleBefore := processCPU(b, idle.pids()...)
+	compilerBefore := compilerCPU(b, t.pids()...)
+	before := processCPU(b, t.pids()...)
+	if err := w.run(t); err != nil {
+		return err
+	}
+	cpu := processCPU(b, t.pids()...) - before
+	compiler := compilerCPU(b, t.pids()...) - compilerBefore
+	idleCPU := processCPU(b, idle.pids()...) - idleBefore
+	t.values[unitRate] = rate(t.bytes, t.took)
+	t.values[unitCPU] = (cpu - compiler).Seconds() / (float64(t.bytes) / 1e9)
+	t.values[unitCompiler] = 100 * compiler.Seconds() / cpu.Seconds()
+	t.values[unitOther] = 100 * idleCPU.Seconds() / time.Since(began).Seconds()
+	if w.after != nil && t.counted {
+		w.after(t)
+	}
+	return nil
+}
+
+func describeValues(values map[string]float64) string {
+	var all []string
+	for _, unit := range slices.Sorted(maps.Keys(values)) {
+		all = append(all, fmt.Sprint(unit, " = ", rounded(values[unit])))
+	}
+	return strings.Join(all, "; ")
+}
