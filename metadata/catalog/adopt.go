@@ -32,7 +32,7 @@ func applyObjectsAdopted(ctx Context, sum Summary, r Reader, ev AdoptedEvent) (E
 	e.Summary.LogStart = ev.LogStart
 	e.Summary.RemoteEnd = ev.RemoteEnd
 	e.Summary.Floor = ev.RemoteEnd
-	if err := e.forgetExpired(r); err != nil {
+	if err := e.forgetExpired(sum, r); err != nil {
 		return Edit{}, err
 	}
 	if len(ev.Segments) == 0 {
@@ -78,8 +78,8 @@ func (e *Edit) forget(s Segment) {
 }
 
 // forgetExpired forgets the segments that end at or below the new log start offset.
-func (e *Edit) forgetExpired(r Reader) error {
-	for s, err := range r.LiveFrom(0) {
+func (e *Edit) forgetExpired(before Summary, r Reader) error {
+	for s, err := range LiveAfter(before, r, 0) {
 		if err != nil || s.End > e.Summary.LogStart {
 			return err
 		}

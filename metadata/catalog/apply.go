@@ -243,13 +243,11 @@ func advanceLogStart(ctx Context, sum Summary, r Reader, ev LogStartEvent) (Edit
 	if ev.Offset < sum.LogStart || ev.Offset == sum.LogStart && !(past && ev.BatchBase > sum.RemoteEnd) {
 		return Edit{Summary: sum}, nil
 	}
-	if past && (ev.BatchBase > ev.Offset || ev.BatchBase < sum.RemoteEnd) {
-		return Edit{}, request.Refuse(request.ErrInvalidRequest,
-			"no local batch that holds offset %d can start at %d: the remote end offset is %d",
-			ev.Offset, ev.BatchBase, sum.RemoteEnd)
+	if err := ev.CheckBatchBase(sum); err != nil {
+		return Edit{}, err
 	}
 	e := Edit{Summary: sum, Changed: true}
-	for s, err := range r.LiveFrom(0) {
+	for s, err := range LiveAfter(sum, r, 0) {
 		if err != nil {
 			return Edit{}, err
 		}
@@ -264,6 +262,16 @@ func advanceLogStart(ctx Context, sum Summary, r Reader, ev LogStartEvent) (Edit
 	}
 	e.Summary.endImportIfDone()
 	return e, nil
+}
+
+// CheckBatchBase refuses an event that passes the remote end offset and has an impossible BatchBase.
+func (e LogStartEvent) CheckBatchBase(sum Summary) error {
+	if e.Offset > sum.RemoteEnd && (e.BatchBase > e.Offset || e.BatchBase < sum.RemoteEnd) {
+		return request.Refuse(request.ErrInvalidRequest,
+			"no local batch that holds offset %d can start at %d: the remote end offset is %d",
+			e.Offset, e.BatchBase, sum.RemoteEnd)
+	}
+	return nil
 }
 
 func applySegmentsRemoved(ctx Context, sum Summary, r Reader, ev RemovedEvent) (Edit, error) {

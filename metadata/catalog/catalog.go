@@ -172,6 +172,7 @@ type Reader interface {
 // Edit holds the writes that result from an event. Put lists the segments to store; storing one in a state other than Live
 // removes it from the live segments and keeps its base offset. Delete lists the segments to remove, and is applied first. Put must be
 // applied in order, because a replacement segment has the same base offset as the first segment that it replaces.
+// A segment that Put lists as Replaced or Expired was live until then.
 type Edit struct {
 	Summary Summary
 	Put     []Segment

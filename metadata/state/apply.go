@@ -241,7 +241,9 @@ func (e *catalogEdits) store(tp cluster.TopicPartition, edit catalog.Edit) error
 		}
 	}
 	for _, s := range edit.Put {
-		if err := e.removeSegment(tp, s.ID); err != nil {
+		if s.State == catalog.Replaced || s.State == catalog.Expired {
+			e.removeLiveSegment(tp, s.ID, s.Base) // a lookup by id would read a random block for each segment
+		} else if err := e.removeSegment(tp, s.ID); err != nil {
 			return err
 		}
 		value := catalog.AppendSegment(nil, s)
@@ -262,12 +264,16 @@ func (e *catalogEdits) removeSegment(tp cluster.TopicPartition, id cluster.Segme
 		return err
 	}
 	if live {
-		e.batch.Delete(store.LiveSegmentKey(tp, base))
-		e.batch.Delete(store.LiveSegmentByIDKey(tp, id))
+		e.removeLiveSegment(tp, id, base)
 		return nil
 	}
 	e.batch.Delete(store.NonLiveSegmentKey(tp, id))
 	return nil
+}
+
+func (e *catalogEdits) removeLiveSegment(tp cluster.TopicPartition, id cluster.SegmentID, base cluster.Offset) {
+	e.batch.Delete(store.LiveSegmentKey(tp, base))
+	e.batch.Delete(store.LiveSegmentByIDKey(tp, id))
 }
 
 // addTopicTombstone writes a tombstone for a deleted topic, if the catalog has any entries for it. An attached

@@ -119,22 +119,31 @@ func (s *State) dbWasReplaced(err error, db *store.DB) bool {
 	return s.db != db && !s.closed
 }
 
-// findSegmentInSnapshot runs fn on a database snapshot, so that segments cannot be replaced between two of its reads.
-func findSegmentInSnapshot(
-	s *State, tp cluster.TopicPartition,
-	fn func(sum catalog.Summary, r catalog.Reader) (catalog.Segment, bool, error),
-) (catalog.Segment, bool, error) {
+// View implements watch.Catalog.
+func (s *State) View(tp cluster.TopicPartition, read func(catalog.Summary, catalog.Reader) error) error {
 	snap, err := s.snapshot()
 	if err != nil {
-		return catalog.Segment{}, false, err
+		return err
 	}
 	defer func() { _ = snap.Close() }()
 	p := segmentReader{r: snap, tp: tp}
 	sum, err := p.summary()
 	if err != nil {
-		return catalog.Segment{}, false, err
+		return err
 	}
-	return fn(sum, p)
+	return read(sum, p)
+}
+
+// findSegmentInSnapshot runs fn on a database snapshot, so that segments cannot be replaced between two of its reads.
+func findSegmentInSnapshot(
+	s *State, tp cluster.TopicPartition,
+	fn func(sum catalog.Summary, r catalog.Reader) (catalog.Segment, bool, error),
+) (seg catalog.Segment, found bool, err error) {
+	err = s.View(tp, func(sum catalog.Summary, r catalog.Reader) (err error) {
+		seg, found, err = fn(sum, r)
+		return err
+	})
+	return seg, found, err
 }
 
 func (s *State) summaryLocked(tp cluster.TopicPartition) catalog.Summary {
@@ -285,6 +294,20 @@ func (s *State) allSegments(p segmentReader, from cluster.Offset) iter.Seq2[cata
 				return
 			}
 		}
+	}
+}
+
+func (s *State) NonLive(tp cluster.TopicPartition, from cluster.SegmentID) iter.Seq2[catalog.Segment, error] {
+	return func(yield func(catalog.Segment, error) bool) {
+		snap, err := s.snapshot()
+		if err != nil {
+			yield(catalog.Segment{}, err)
+			return
+		}
+		defer func() { _ = snap.Close() }()
+		keys := store.NonLiveSegmentRange(tp)
+		keys.Lower = store.NonLiveSegmentKey(tp, from)
+		segmentReader{r: snap, tp: tp}.scan(keys)(yield)
 	}
 }
 

@@ -91,6 +91,13 @@ type Catalog interface {
 	// Summary and Segments, segments could be replaced in between.
 	Snapshot(tp cluster.TopicPartition, from cluster.Offset) (catalog.Summary, []catalog.Segment, error)
 
+	// NonLive yields the segments that are stored as started, replaced or expired, by id and from the given id on.
+	NonLive(tp cluster.TopicPartition, from cluster.SegmentID) iter.Seq2[catalog.Segment, error]
+
+	// View calls read with a partition's summary and segments at one moment, and returns its error. Only what read
+	// asks for is loaded. The database stays open meanwhile, so read must not wait for a store or another node.
+	View(tp cluster.TopicPartition, read func(catalog.Summary, catalog.Reader) error) error
+
 	// Partitions yields every partition that the catalog knows, in order.
 	Partitions() iter.Seq[cluster.TopicPartition]
 

@@ -118,3 +118,30 @@ func (r relocatedCatalog) Snapshot(tp cluster.TopicPartition, from cluster.Offse
 	}
 	return sum, segments, err
 }
+
+func (r relocatedCatalog) NonLive(tp cluster.TopicPartition, from cluster.SegmentID) iter.Seq2[catalog.Segment, error] {
+	return r.relocateAll(r.Catalog.NonLive(tp, from))
+}
+
+func (r relocatedCatalog) View(tp cluster.TopicPartition, read func(catalog.Summary, catalog.Reader) error) error {
+	return r.Catalog.View(tp, func(sum catalog.Summary, stored catalog.Reader) error {
+		return read(sum, relocatedReader{r, stored})
+	})
+}
+
+type relocatedReader struct {
+	catalog relocatedCatalog
+	stored  catalog.Reader
+}
+
+func (r relocatedReader) Segment(id cluster.SegmentID) (catalog.Segment, bool, error) {
+	return r.catalog.relocateResult(r.stored.Segment(id))
+}
+
+func (r relocatedReader) LiveAtOrBefore(o cluster.Offset) (catalog.Segment, bool, error) {
+	return r.catalog.relocateResult(r.stored.LiveAtOrBefore(o))
+}
+
+func (r relocatedReader) LiveFrom(o cluster.Offset) iter.Seq2[catalog.Segment, error] {
+	return r.catalog.relocateAll(r.stored.LiveFrom(o))
+}

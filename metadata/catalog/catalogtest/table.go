@@ -13,8 +13,10 @@ import (
 // Table holds one partition in memory. The zero value is not usable; see NewTable.
 type Table struct {
 	Summary catalog.Summary
-	live    []cluster.SegmentID // by base offset
-	byID    map[cluster.SegmentID]catalog.Segment
+	// Reads counts the segments that All and LiveFrom have handed out.
+	Reads int
+	live  []cluster.SegmentID // by base offset
+	byID  map[cluster.SegmentID]catalog.Segment
 }
 
 // NewTable returns an empty partition.
@@ -41,7 +43,8 @@ func (t *Table) Commit(e catalog.Edit) {
 func (t *Table) removeFromLiveList(id cluster.SegmentID) {
 	if s, ok := t.byID[id]; ok && s.State == catalog.Live {
 		at := t.firstLiveIndexAtOrAfter(s.Base)
-		t.live = slices.Delete(t.live, at, at+1)
+		copy(t.live[1:], t.live[:at]) // most segments leave at the front
+		t.live = t.live[1:]
 	}
 }
 
@@ -62,7 +65,23 @@ func (t *Table) All() []catalog.Segment {
 		}
 		return slices.Compare(a.ID[:], b.ID[:])
 	})
+	t.Reads += len(all)
 	return all
+}
+
+// NonLive gives the segments that are not live, by id and from the given id on.
+func (t *Table) NonLive(from cluster.SegmentID) (list []catalog.Segment) {
+	var ids []cluster.SegmentID
+	for id, s := range t.byID {
+		if s.State != catalog.Live && slices.Compare(id[:], from[:]) >= 0 {
+			ids = append(ids, id)
+		}
+	}
+	slices.SortFunc(ids, func(a, b cluster.SegmentID) int { return slices.Compare(a[:], b[:]) })
+	for _, id := range ids {
+		list = append(list, t.byID[id])
+	}
+	return list
 }
 
 // Segment implements catalog.Reader.
@@ -84,6 +103,7 @@ func (t *Table) LiveAtOrBefore(o cluster.Offset) (catalog.Segment, bool, error) 
 func (t *Table) LiveFrom(o cluster.Offset) iter.Seq2[catalog.Segment, error] {
 	return func(yield func(catalog.Segment, error) bool) {
 		for _, id := range t.live[t.firstLiveIndexAtOrAfter(o):] {
+			t.Reads++
 			if !yield(t.byID[id], nil) {
 				return
 			}

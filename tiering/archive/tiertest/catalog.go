@@ -244,6 +244,47 @@ func (c *Catalog) all(tp cluster.TopicPartition, from cluster.Offset, want func(
 	}
 }
 
+func (c *Catalog) NonLive(tp cluster.TopicPartition, from cluster.SegmentID) iter.Seq2[catalog.Segment, error] {
+	return func(yield func(catalog.Segment, error) bool) {
+		c.mu.Lock()
+		list := c.table(tp).NonLive(from)
+		c.mu.Unlock()
+		for _, s := range list {
+			c.mu.Lock()
+			c.table(tp).Reads++
+			c.mu.Unlock()
+			if !yield(s, nil) {
+				return
+			}
+		}
+	}
+}
+
+func (c *Catalog) View(tp cluster.TopicPartition, read func(catalog.Summary, catalog.Reader) error) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	t := c.table(tp)
+	return read(t.Summary, t)
+}
+
+// Reads returns how many of a partition's entries have been read in scans.
+func (c *Catalog) Reads(tp cluster.TopicPartition) int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.table(tp).Reads
+}
+
+// Apply applies events that no leader's request makes, such as those of a recovery.
+func (c *Catalog) Apply(tp cluster.TopicPartition, events ...catalog.Event) error {
+	defer c.notify(tp)
+	for _, ev := range events {
+		if _, _, err := c.apply(tp, ev); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 func (c *Catalog) Partitions() iter.Seq[cluster.TopicPartition] {
 	c.mu.Lock()
 	tps := slices.Collect(maps.Keys(c.tables))
