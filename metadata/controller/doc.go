@@ -51,6 +51,9 @@
 //     topic or a restore of replicas that the broker has on its disk.
 //   - N14 No client's request deletes a protected topic, or makes any broker keep fewer of its
 //     records. A request that lifts the protection changes no other key.
+//   - N15 A new log start expires at most catalog.MaxExpiredPerCommand remote segments in one command.
+//     While that many are in flight, only requests that expire a few are taken. Each step validates
+//     the whole request first.
 //
-// Errors: *request.Error with one of that package's sentinels.
+// Errors: *request.Error with one of that package's sentinels; ErrUnfinished.
 package controller

@@ -32,7 +32,7 @@ func (c *Controller) handleSegmentRequest(req request.Request) (request.Result, 
 			return nil, err
 		}
 	}
-	sum, err := c.proposeSegmentEvents(tp, ev)
+	sum, err := c.proposeInSteps(tp, ev)
 	if _, ok := ev.(catalog.LogStartEvent); ok && err == nil {
 		return request.LogStart{Offset: sum.LogStart}, nil
 	}
@@ -90,6 +90,7 @@ func (c *Controller) proposeSegmentEvents(tp cluster.TopicPartition, events ...c
 	}
 	var records []command.Record
 	var refusal error
+	liveBefore := o.summary.LiveCount
 	for _, ev := range events {
 		edit, err := catalog.Apply(ctx, o.summary, o.reader, ev)
 		record := command.SegmentChanged{Partition: tp, Event: ev}
@@ -112,6 +113,7 @@ func (c *Controller) proposeSegmentEvents(tp cluster.TopicPartition, events ...c
 		return catalog.Summary{}, err
 	}
 	o.sequence, c.partitions[tp] = c.sequence, o
+	c.retiring.add(c.sequence, liveBefore-o.summary.LiveCount)
 	return o.summary, refusal
 }
 
@@ -134,6 +136,17 @@ func (c *Controller) proposeTopics(records []command.Record) error {
 	}
 	if c.img.Level() < image.CompactionLevel && slices.ContainsFunc(records, c.recordMakesTopicTierCompacted) {
 		if err := c.raiseMetadataLevelForTiering(image.CompactionLevel); err != nil {
+			return err
+		}
+	}
+	// Log start offsets move first, so that a request with ErrUnfinished has changed nothing else. Their records
+	// then have no effect in the second loop.
+	for _, rec := range records {
+		change, _ := rec.(command.SegmentChanged)
+		if _, moves := change.Event.(catalog.LogStartEvent); !moves {
+			continue
+		}
+		if _, err := c.proposeInSteps(change.Partition, change.Event); err != nil {
 			return err
 		}
 	}

@@ -55,6 +55,7 @@
 // # Failover
 //
 // The controller takes heartbeats before other requests, so a queue of changes ends no broker's lease.
+// A request that expires many remote segments runs in steps for the same reason (steps.go).
 //
 // Submit forwards to the quorum's leader (forward.go). It repeats a request only if that was not carried
 // out, or if it is idempotent. Every node watches the others' processes (liveness.go). The controller

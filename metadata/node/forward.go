@@ -51,6 +51,14 @@ type forwardedReply struct {
 // Submit implements watch.Watch by sending req to the active controller, waiting until ctx ends if there is none. On success, the
 // local image already includes the change (invariant D3).
 func (n *Node) Submit(ctx context.Context, req request.Request) (request.Result, error) {
+	if _, ok := req.(request.AdvanceLogStart); ok {
+		select {
+		case n.logStartSlots <- struct{}{}:
+			defer func() { <-n.logStartSlots }()
+		case <-ctx.Done():
+			return nil, fmt.Errorf("%w: %w", request.ErrOutcomeUnknown, ctx.Err())
+		}
+	}
 	var unknown error // the ErrOutcomeUnknown of an earlier attempt, if any
 	for failures := 0; ; failures++ {
 		leader, changed := n.Controller()
@@ -210,7 +218,7 @@ func (n *Node) handleAsController(ctx context.Context, req request.Request) (req
 	if _, ok := req.(request.DescribeMoves); ok {
 		return n.describeMoves(ctx)
 	}
-	return n.loop.submit(ctx, req, n.failed)
+	return n.submitInSteps(ctx, req)
 }
 
 // startForwardingHandlersAndMonitors registers the handlers of forwarded requests, and starts to monitor the other nodes.

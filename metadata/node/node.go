@@ -76,6 +76,8 @@ type Node struct {
 	retiring           atomic.Bool   // set by HandOver: this node must not become the controller
 	forwardingStopped  chan struct{} // closed by StopForwarding
 	stopForwardingOnce sync.Once
+	logStartSlots      chan struct{} // see concurrentLogStartsMax
+	stepTurn           chan struct{} // full while takeStep runs
 
 	closeOnce sync.Once
 	closeErr  error
@@ -96,6 +98,8 @@ func Open(cfg Config) (*Node, error) {
 		cfg.Disks = func() cluster.Condition { return cluster.Healthy }
 	}
 	n := &Node{cfg: cfg, id: cluster.BrokerID(cfg.Broker.NodeID), log: cfg.Logger, failed: make(chan struct{})}
+	n.logStartSlots = make(chan struct{}, concurrentLogStartsMax)
+	n.stepTurn = make(chan struct{}, 1)
 	dir, err := openDirectory(cfg.FS, cfg.Dir, n.id)
 	if err != nil {
 		return nil, err

@@ -337,7 +337,7 @@ type AbandonSegment struct {
 }
 
 // AdvanceLogStart advances a tiered partition's log start offset, for DeleteRecords or retention. It must succeed before the
-// broker acts on the new offset. Remote segments entirely below Offset expire in the same command. If Offset is past the remote
+// broker acts on the new offset. Remote segments entirely below Offset expire, in steps if many. If Offset is past the remote
 // end offset, all remote segments expire, and the remote end offset becomes BatchBase, the base offset of the local batch
 // containing Offset. An Offset at or below the current log start changes nothing. The answer is a LogStart.
 type AdvanceLogStart struct {
