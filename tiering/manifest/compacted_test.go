@@ -61,7 +61,8 @@ func TestRunsFollowSwaps(t *testing.T) {
 			}
 			m.Sequence++
 			m.LogStart, m.LiveStart, m.RemoteEnd = live[0].Base, live[0].Base, live[len(live)-1].End
-			got, err := w.Write(t.Context(), previous, m, func(from cluster.Offset) iter.Seq2[Segment, error] {
+			own := seed%2 == 1
+			draft, err := w.Draft(Previous{previous, own}, m, func(from cluster.Offset) iter.Seq2[Segment, error] {
 				return func(yield func(Segment, error) bool) {
 					for _, s := range live {
 						if s.End > from && !yield(s, nil) {
@@ -71,8 +72,13 @@ func TestRunsFollowSwaps(t *testing.T) {
 				}
 			})
 			require.NoError(t, err)
+			got, err := w.Put(t.Context(), draft)
+			require.NoError(t, err)
 			if previous != nil && previous.Compacted() {
-				fresh := slices.DeleteFunc(slices.Clone(got.Runs), func(r RunRef) bool { return previous.ListsRun(r.Key) })
+				fresh := slices.DeleteFunc(slices.Clone(got.Runs), func(r RunRef) bool { return previous.RunKeys()[r.Key] })
+				if own && len(fresh) > 0 && fresh[0].Base == m.LiveStart && m.Generation > previous.Generation {
+					fresh = fresh[1:] // a partly expired run is rewritten with the next swap
+				}
 				require.LessOrEqual(t, len(fresh), 2, "seed %d: one change outdates at most two runs", seed)
 			}
 			previous, err = w.Latest(t.Context(), testPartition)

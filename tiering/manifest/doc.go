@@ -11,7 +11,8 @@
 //     with the highest (leader epoch, sequence) of a partition is the one that counts.
 //   - M2 A run is durable before a manifest names it.
 //   - M3 Every byte of a manifest and of a run is under a CRC32C.
-//   - M4 A compacted manifest names a run only if every segment in it is live.
+//   - M4 A manifest names a run only if every segment in it is live, or ends at or below
+//     the live start offset.
 //
 // Goroutines: none.
 //

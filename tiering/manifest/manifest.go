@@ -4,7 +4,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"slices"
 
 	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
@@ -110,7 +109,11 @@ func (m *Manifest) AheadOf(sum catalog.Summary) bool {
 // If it returns false, the manifest certainly does not.
 func (m *Manifest) MayListSegment(end cluster.Offset) bool { return !m.Deleted && end > m.LiveStart }
 
-// ListsRun reports whether m.Runs refers to the object with the given key.
-func (m *Manifest) ListsRun(key string) bool {
-	return slices.ContainsFunc(m.Runs, func(r RunRef) bool { return r.Key == key })
+// RunKeys returns the set of the keys in m.Runs.
+func (m *Manifest) RunKeys() map[string]bool {
+	keys := make(map[string]bool, len(m.Runs))
+	for _, r := range m.Runs {
+		keys[r.Key] = true
+	}
+	return keys
 }

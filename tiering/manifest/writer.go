@@ -2,11 +2,9 @@ package manifest
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"iter"
-	"slices"
 	"time"
 
 	"strandline/internal/cluster"
@@ -38,38 +36,28 @@ func (w Writer) runSegments() int {
 	return DefaultSegmentsPerRun
 }
 
-// Write stores m as a manifest object and returns it with its segment list filled in. segments must yield the live segments in
-// order, starting at the given offset. If previous is not nil, its run objects are reused where possible.
-func (w Writer) Write(ctx context.Context, previous *Manifest, m Manifest, segments func(from cluster.Offset) iter.Seq2[Segment, error]) (*Manifest, error) {
-	m.Location = w.Layout.Location
-	m.Runs, m.Segments = nil, nil
-	from := m.LogStart
-	earlier := map[cluster.Offset]RunRef{} // runs that a swap may have outdated, keyed by end offset
-	if previous != nil {
-		for _, r := range previous.Runs {
-			if m.Compacted() {
-				earlier[r.End] = r
-			} else if r.End > m.LiveStart && r.End <= m.RemoteEnd {
-				m.Runs = append(m.Runs, r)
-				from = r.End
-			}
-		}
+// Write stores m as a manifest object and returns it with its segment list filled in. If previous is not nil, its run
+// objects are reused where possible. New runs are stored while the segments are read, so few are in memory.
+func (w Writer) Write(ctx context.Context, previous *Manifest, m Manifest, segments SegmentsAfter) (*Manifest, error) {
+	b := builder{
+		w:      w,
+		m:      m,
+		newRun: func(key string, data []byte) error { return w.put(ctx, key, data) },
 	}
-	for s, err := range segments(from) {
-		if err != nil {
-			return nil, err
-		}
-		m.Segments = append(m.Segments, s)
-		if r, ok := earlier[s.End]; ok && m.endsWith(r) {
-			err = w.putRuns(ctx, &m, len(m.Segments)-int(r.Count))
-			m.Runs, m.Segments = append(m.Runs, r), nil
-		} else if len(m.Segments) >= 2*w.runSegments() {
-			err = w.putRuns(ctx, &m, w.runSegments())
-		}
-		if err != nil {
+	if err := b.build(Previous{Manifest: previous}, segments); err != nil {
+		return nil, err
+	}
+	return w.Put(ctx, &Draft{manifest: b.m})
+}
+
+// Put stores a draft's new runs and then its manifest (M2), which it returns.
+func (w Writer) Put(ctx context.Context, d *Draft) (*Manifest, error) {
+	for _, run := range d.runs {
+		if err := w.put(ctx, run.key, run.data); err != nil {
 			return nil, err
 		}
 	}
+	m := d.manifest
 	key := w.Layout.ManifestKey(m.Partition, m.Version)
 	err := w.put(ctx, key, m.Encode())
 	if errors.Is(err, objstore.ErrExists) {
@@ -79,36 +67,6 @@ func (w Writer) Write(ctx context.Context, previous *Manifest, m Manifest, segme
 		return nil, err
 	}
 	return &m, nil
-}
-
-func (m *Manifest) encodeRun(segments []Segment) []byte {
-	return (&Run{Partition: m.Partition, Segments: segments, Compacted: m.Compacted()}).Encode()
-}
-
-// endsWith reports whether m.Segments ends with exactly the segments of the Run that r refers to.
-func (m *Manifest) endsWith(r RunRef) bool {
-	first := len(m.Segments) - int(r.Count)
-	return first >= 0 && sha256.Sum256(m.encodeRun(m.Segments[first:])) == r.Digest
-}
-
-// putRuns uploads the first n entries of m.Segments as Run objects, and replaces the entries with references in m.Runs.
-func (w Writer) putRuns(ctx context.Context, m *Manifest, n int) error {
-	for segments := range slices.Chunk(m.Segments[:n], w.runSegments()) {
-		b := m.encodeRun(segments)
-		ref := RunRef{
-			Key: w.Layout.runKey(m.Partition, segments[0].Base, cluster.NewUUID()), Base: segments[0].Base, End: segments[len(segments)-1].End,
-			Count: int32(len(segments)), Bytes: int64(len(b)), CRC32C: objstore.CRC32C(b),
-		}
-		if m.Compacted() {
-			ref.Digest = sha256.Sum256(b)
-		}
-		if err := w.put(ctx, ref.Key, b); err != nil {
-			return err
-		}
-		m.Runs = append(m.Runs, ref)
-	}
-	m.Segments = slices.Clone(m.Segments[n:])
-	return nil
 }
 
 func (w Writer) put(ctx context.Context, key string, b []byte) error {

@@ -92,8 +92,8 @@ func (l lagging) Find(tp cluster.TopicPartition, id cluster.SegmentID) (catalog.
 	return l.now().Find(tp, id)
 }
 
-func (l lagging) Segments(tp cluster.TopicPartition, from cluster.Offset) iter.Seq2[catalog.Segment, error] {
-	return l.now().Segments(tp, from)
+func (l lagging) NonLive(tp cluster.TopicPartition, from cluster.SegmentID) iter.Seq2[catalog.Segment, error] {
+	return l.now().NonLive(tp, from)
 }
 
 func TestUploadThatLooksUnfinishedInALaggingCatalogStays(t *testing.T) {

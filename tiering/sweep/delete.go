@@ -59,7 +59,11 @@ func (s *Sweeper) deleteObsoleteObjects(ctx context.Context, r Replica, epoch cl
 	sum, known := s.cfg.Catalog.Summary(tp)
 	left := sum.DeadCount + sum.StartedCount
 	if !known || left == 0 {
+		delete(s.scans, tp)
 		return next, nil
+	}
+	if s.postponesBacklog(left) {
+		return s.cfg.Now(), nil
 	}
 	if sum.Importing() { // stay due, because deleteAbandonedImports uses a shorter grace period
 		next = s.cfg.Now()
@@ -76,27 +80,20 @@ func (s *Sweeper) deleteObsoleteObjects(ctx context.Context, r Replica, epoch cl
 		}
 		return oldest.omits(seg)
 	}
-	var ripe []catalog.Segment
-	for seg, err := range s.cfg.Catalog.Segments(tp, 0) {
-		if err != nil {
-			return next, err
-		}
-		if seg.State == catalog.Live {
-			continue
-		}
-		next = due.Earliest(next, s.deletionGracePeriodEnd(seg))
-		if s.deletable(seg, omitted) {
-			ripe = append(ripe, seg)
-		}
-		if left--; left <= 0 || len(ripe) == deletesPerRoundMax {
-			break
-		}
+	ripe, ripens, err := s.scanBacklog(tp, sum, omitted)
+	if err != nil {
+		return next, err
 	}
-	return next, s.confirmAndDelete(ctx, tp, epoch, ripe)
+	if err := s.confirmAndDelete(ctx, tp, epoch, ripe); err != nil {
+		s.retryBacklog(tp)
+		return next, err
+	}
+	return due.Earliest(next, ripens), nil
 }
 
-// confirmAndDelete deletes those of a partition's segments that can never become live (W9).
+// confirmAndDelete deletes those of a partition's segments that can never become live (W9), oldest first.
 func (s *Sweeper) confirmAndDelete(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch, segments []catalog.Segment) error {
+	slices.SortFunc(segments, func(a, b catalog.Segment) int { return cmp.Compare(a.Base, b.Base) })
 	return deleteInBatches(segments, func(batch []catalog.Segment) error {
 		dead, err := s.confirmSegmentsDeletable(ctx, tp, epoch, batch)
 		if err != nil {
@@ -234,29 +231,33 @@ func (s *Sweeper) mayClearDeletedTopicPrefixes(topic catalog.DeletedTopic) bool 
 // deletePartition deletes the objects of a deleted topic's partition whose grace period has ended. It reports whether segments
 // remain, and whether uploads that were started may still arrive.
 func (s *Sweeper) deletePartition(ctx context.Context, layout manifest.Layout, topic catalog.DeletedTopic, tp cluster.TopicPartition) (segmentsRemain, uploadsPending bool, err error) {
-	if _, known := s.cfg.Catalog.Summary(tp); !known {
+	sum, known := s.cfg.Catalog.Summary(tp)
+	if !known {
 		return false, false, nil
 	}
 	since, err := s.ensureDeletionMarkerManifest(ctx, layout, topic, tp)
 	if err != nil {
 		return true, false, fmt.Errorf("final manifest of %s: %w", tp, err)
 	}
+	published := sum.LiveCount + sum.DeadCount
+	if s.cfg.Now().Sub(time.UnixMilli(topic.DeletedMs)) < s.cfg.gracePeriod() ||
+		(published > 0 && time.Since(since) < s.cfg.RecoveryWindow) || s.postponesBacklog(published) {
+		return true, false, nil
+	}
+	page, err := s.readDeletedPartition(tp)
+	if err != nil {
+		return true, false, err
+	}
+	segmentsRemain = len(page) == deletesPerRoundMax
 	omitted := func(catalog.Segment) bool { return time.Since(since) >= s.cfg.RecoveryWindow }
 	var ripe []catalog.Segment
-	for seg, err := range s.cfg.Catalog.Segments(tp, 0) {
-		if err != nil {
-			return true, false, err
-		}
+	for _, seg := range page {
 		if s.deletable(topic.SegmentAfterDeletion(seg), omitted) {
 			ripe = append(ripe, seg)
 		} else if seg.State == catalog.Started {
 			uploadsPending = true
 		} else {
 			segmentsRemain = true
-		}
-		if len(ripe) == deletesPerRoundMax {
-			segmentsRemain = true
-			break
 		}
 	}
 	err = deleteInBatches(ripe, func(batch []catalog.Segment) error {
@@ -273,6 +274,24 @@ func (s *Sweeper) deletePartition(ctx context.Context, layout manifest.Layout, t
 		return true, false, err
 	}
 	return segmentsRemain, uploadsPending, nil
+}
+
+// readDeletedPartition returns one round's share of the segments of a deleted topic's partition.
+func (s *Sweeper) readDeletedPartition(tp cluster.TopicPartition) (page []catalog.Segment, _ error) {
+	fill := func(segments iter.Seq2[catalog.Segment, error]) error {
+		for seg, err := range segments {
+			if err != nil || len(page) == deletesPerRoundMax {
+				return err
+			}
+			page = append(page, seg)
+		}
+		return nil
+	}
+	if err := fill(s.cfg.Catalog.NonLive(tp, cluster.SegmentID{})); err != nil {
+		return nil, err
+	}
+	err := s.cfg.Catalog.View(tp, func(_ catalog.Summary, r catalog.Reader) error { return fill(r.LiveFrom(0)) })
+	return page, err
 }
 
 // ensureDeletionMarkerManifest writes a final manifest that marks the partition's topic as deleted, unless that manifest exists.
@@ -293,7 +312,8 @@ func (s *Sweeper) ensureDeletionMarkerManifest(ctx context.Context, layout manif
 		since = p.history.manifests[len(p.history.manifests)-1].since
 	} else {
 		sum, _ := s.cfg.Catalog.Summary(tp)
-		m := s.manifestHeader(topic.Name, tp, sum)
+		m := s.manifestHeader(topic.Name, tp)
+		setOffsets(&m, sum)
 		m.Deleted = true
 		m.PartitionCount = topic.Partitions
 		m.Version = manifest.Version{Sequence: 1}

@@ -74,8 +74,9 @@ func (h *manifestHistory) add(key string, m, previous *manifest.Manifest, now ti
 	if previous == nil {
 		return
 	}
+	listed := m.RunKeys()
 	for _, run := range previous.Runs {
-		if !m.ListsRun(run.Key) {
+		if !listed[run.Key] {
 			h.runs = append(h.runs, droppedRun{run.Key, m.Version})
 		}
 	}
@@ -87,8 +88,9 @@ func (h *manifestHistory) setContent(m *manifest.Manifest, newRunKeyMin string) 
 	if i := slices.IndexFunc(h.manifests, func(d datedManifest) bool { return d.version == m.Version }); i >= 0 {
 		h.manifests[i].manifestCoverage, h.manifests[i].unread = coverageOf(m), false
 	}
+	listed := m.RunKeys()
 	for i, run := range h.runs {
-		if m.Less(run.from) && run.key < newRunKeyMin && !m.ListsRun(run.key) {
+		if m.Less(run.from) && run.key < newRunKeyMin && !listed[run.key] {
 			h.runs[i].from = m.Version
 		}
 	}

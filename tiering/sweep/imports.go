@@ -18,7 +18,7 @@ func (s *Sweeper) deleteAbandonedImports(ctx context.Context, tp cluster.TopicPa
 		return nil
 	}
 	var left []catalog.Segment
-	for seg, err := range s.cfg.Catalog.Segments(tp, 0) {
+	for seg, err := range s.cfg.Catalog.NonLive(tp, cluster.SegmentID{}) {
 		if err != nil {
 			return err
 		}

@@ -20,7 +20,7 @@ import (
 // manifestState tracks a partition's manifests under one leader epoch.
 type manifestState struct {
 	epoch  cluster.LeaderEpoch
-	latest *manifest.Manifest
+	latest *manifest.Manifest // without its Segments, which would cost each partition up to half a megabyte
 	// summary is the catalog's summary when latest was written. No new manifest is
 	// needed until it or the topic changes.
 	summary catalog.Summary
@@ -148,8 +148,9 @@ func (s *Sweeper) writeManifest(ctx context.Context, r Replica, epoch cluster.Le
 	}
 	w := manifest.Writer{Store: s.cfg.Store, Layout: layout}
 	s.mu.Lock()
-	p := s.manifests[tp]
+	own := s.manifests[tp]
 	s.mu.Unlock()
+	p := own
 	if p == nil || p.unsure || p.epoch != epoch {
 		if p, err = s.loadManifestsAsLeader(ctx, w, tp, epoch); err != nil {
 			return err
@@ -158,29 +159,25 @@ func (s *Sweeper) writeManifest(ctx context.Context, r Replica, epoch cluster.Le
 	if p.latest != nil && p.latest.Deleted {
 		return nil // never write a manifest after the one that marks the topic as deleted
 	}
-	sum, live, err := s.readCatalog(r)
-	if err != nil || sum.Importing() {
-		return err
+	previous := manifest.Previous{
+		Manifest: p.latest,
+		Own:      own != nil && own.epoch == epoch && p.latest != nil && p.latest.Version == own.latest.Version,
 	}
-	if err := checkCatalogNotBehind(p.latest, sum); err != nil {
-		return err
-	}
-	m := s.manifestHeader(r.Topic(), tp, sum)
+	m := s.manifestHeader(r.Topic(), tp)
 	m.Version = manifest.Version{LeaderEpoch: epoch, Sequence: 1}
 	if p.latest != nil && p.latest.LeaderEpoch >= epoch {
 		m.Version = manifest.Version{LeaderEpoch: p.latest.LeaderEpoch, Sequence: p.latest.Sequence + 1}
 	}
-	for seg, err := range live {
-		if err != nil {
-			return err
-		}
-		m.LiveStart = seg.Base
-		break
+	var draft *manifest.Draft
+	err = s.cfg.Catalog.View(tp, func(current catalog.Summary, segments catalog.Reader) (err error) {
+		sum = current
+		draft, err = p.draftNext(w, previous, m, sum, segments)
+		return err
+	})
+	if err != nil || draft == nil {
+		return err
 	}
-	if p.matches(m, sum) {
-		return nil
-	}
-	written, err := w.Write(ctx, p.latest, m, manifestEntriesOf(live))
+	written, err := w.Put(ctx, draft)
 	if _, exists := s.cfg.Topic(tp.Topic); !exists && s.cfg.Clustered() {
 		s.deleteLateManifest(ctx, layout.ManifestKey(tp, m.Version))
 		return nil
@@ -194,12 +191,37 @@ func (s *Sweeper) writeManifest(ctx context.Context, r Replica, epoch cluster.Le
 		p.unsure = true
 		return err
 	}
+	written.Segments = nil
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p.history.add(layout.ManifestKey(tp, written.Version), written, p.latest, time.Now())
 	s.manifests[tp] = &manifestState{epoch: epoch, latest: written, summary: sum, history: p.history}
 	s.counts.manifests.Add(1)
 	return nil
+}
+
+// draftNext completes the header m from one view of the catalog. It returns nil if no manifest is to be written.
+func (p *manifestState) draftNext(
+	w manifest.Writer, previous manifest.Previous, m manifest.Manifest, sum catalog.Summary, segments catalog.Reader,
+) (*manifest.Draft, error) {
+	if sum.Importing() {
+		return nil, nil
+	}
+	if err := checkCatalogNotBehind(p.latest, sum); err != nil {
+		return nil, err
+	}
+	setOffsets(&m, sum)
+	for first, err := range catalog.LiveAfter(sum, segments, 0) {
+		if err != nil {
+			return nil, err
+		}
+		m.LiveStart = first.Base
+		break
+	}
+	if p.matches(m, sum) {
+		return nil, nil
+	}
+	return w.Draft(previous, m, manifestEntriesOf(sum, segments))
 }
 
 // matches reports whether the latest manifest already matches m.
@@ -244,23 +266,27 @@ func (s *Sweeper) loadManifests(ctx context.Context, w manifest.Writer, tp clust
 		s.cfg.Logger.Error("the last manifest of a partition is damaged and is replaced", "key", last.Key, "error", err)
 		p.latest = &manifest.Manifest{Partition: tp, Version: last.Version}
 	}
+	p.latest.Segments = nil
 	if len(p.latest.Runs) == 0 && len(list) == 1 {
 		return p, nil
 	}
 	runs, err := w.ListRuns(ctx, tp)
+	listed := p.latest.RunKeys()
 	for _, key := range runs {
-		if !p.latest.ListsRun(key) {
+		if !listed[key] {
 			p.history.runs = append(p.history.runs, droppedRun{key, last.Version})
 		}
 	}
 	return p, err
 }
 
-// manifestHeader fills in a partition's manifest apart from its segments.
-func (s *Sweeper) manifestHeader(topic string, tp cluster.TopicPartition, sum catalog.Summary) manifest.Manifest {
+// manifestHeader fills in what a partition's manifest says about its topic.
+func (s *Sweeper) manifestHeader(topic string, tp cluster.TopicPartition) manifest.Manifest {
 	m := manifest.Manifest{
-		ClusterID: s.cfg.ClusterID, TopicName: topic, Partition: tp, CreatedMs: s.cfg.Now().UnixMilli(),
-		LogStart: sum.LogStart, RemoteEnd: sum.RemoteEnd, LiveStart: sum.RemoteEnd, Generation: sum.Generation, Floor: sum.Floor,
+		ClusterID: s.cfg.ClusterID,
+		TopicName: topic,
+		Partition: tp,
+		CreatedMs: s.cfg.Now().UnixMilli(),
 	}
 	if t, ok := s.cfg.Topic(tp.Topic); ok {
 		m.PartitionCount = int32(len(t.Partitions))
@@ -270,21 +296,13 @@ func (s *Sweeper) manifestHeader(topic string, tp cluster.TopicPartition, sum ca
 	return m
 }
 
-// readCatalog returns a partition's summary and live segments. For a compacted partition both come from one consistent snapshot.
-// Other segment lists only grow at the end, so they are streamed instead of held in memory.
-func (s *Sweeper) readCatalog(r Replica) (catalog.Summary, iter.Seq2[catalog.Segment, error], error) {
-	tp := r.TopicPartition()
-	if sum, _ := s.cfg.Catalog.Summary(tp); !compacted(r, sum) {
-		return sum, s.cfg.Catalog.Live(tp, 0), nil
-	}
-	sum, all, err := s.cfg.Catalog.Snapshot(tp, 0)
-	return sum, func(yield func(catalog.Segment, error) bool) {
-		for _, seg := range all {
-			if seg.State == catalog.Live && !yield(seg, nil) {
-				return
-			}
-		}
-	}, err
+// setOffsets fills in what a manifest takes from the catalog's summary, as if no segment were live.
+func setOffsets(m *manifest.Manifest, sum catalog.Summary) {
+	m.LogStart = sum.LogStart
+	m.RemoteEnd = sum.RemoteEnd
+	m.LiveStart = sum.RemoteEnd
+	m.Generation = sum.Generation
+	m.Floor = sum.Floor
 }
 
 // compacted reports whether compaction or an import can replace, or has replaced, a partition's objects.
@@ -292,13 +310,10 @@ func compacted(r Replica, sum catalog.Summary) bool {
 	return sum.Generation > 0 || r.Settings().TierCompacted
 }
 
-func manifestEntriesOf(live iter.Seq2[catalog.Segment, error]) func(from cluster.Offset) iter.Seq2[manifest.Segment, error] {
+func manifestEntriesOf(sum catalog.Summary, segments catalog.Reader) manifest.SegmentsAfter {
 	return func(from cluster.Offset) iter.Seq2[manifest.Segment, error] {
 		return func(yield func(manifest.Segment, error) bool) {
-			for seg, err := range live {
-				if err == nil && seg.End <= from {
-					continue
-				}
+			for seg, err := range catalog.LiveAfter(sum, segments, from) {
 				if !yield(manifest.FromCatalog(seg), err) {
 					return
 				}

@@ -69,16 +69,24 @@ func (s *Sweeper) applyRetention(ctx context.Context, r Replica) (time.Time, err
 	if !known || sum.Readable().LiveCount == 0 {
 		return due.Never, nil
 	}
-	h := retentionInput{
-		now: s.cfg.Now(), settings: r.Settings(), logStart: sum.LogStart,
-		live: s.cfg.Catalog.Live(tp, 0), bytes: sum.LiveSegmentBytes,
-	}
-	for _, segment := range r.Status().Segments {
-		if segment.Base >= sum.RemoteEnd {
-			h.bytes += segment.Bytes
+	h := retentionInput{now: s.cfg.Now(), settings: r.Settings()}
+	local := r.Status().Segments
+	var start cluster.Offset
+	var future int
+	var next time.Time
+	err := s.cfg.Catalog.View(tp, func(current catalog.Summary, segments catalog.Reader) (err error) {
+		sum = current.Readable()
+		h.logStart = sum.LogStart
+		h.live = catalog.LiveAfter(sum, segments, 0)
+		h.bytes = sum.LiveSegmentBytes
+		for _, segment := range local {
+			if segment.Base >= sum.RemoteEnd {
+				h.bytes += segment.Bytes
+			}
 		}
-	}
-	start, future, next, err := logStartAfterRetention(h)
+		start, future, next, err = logStartAfterRetention(h)
+		return err
+	})
 	s.counts.futureStamped.Add(int64(future))
 	if err != nil || start <= sum.LogStart {
 		return next, err

@@ -126,6 +126,9 @@ type Sweeper struct {
 	writeNow chan struct{} // triggers writing manifests without waiting for ManifestInterval
 	// The partitions that sweepOnce and writeManifests have to look at.
 	toSweep, toManifest *due.Queue
+	// Only the goroutine of sweepOnce uses scans and turn.
+	scans map[cluster.TopicPartition]backlogScan
+	turn  deletionTurn
 
 	mu        sync.Mutex
 	retries   map[cluster.TopicPartition]*retryState
@@ -147,6 +150,7 @@ func New(cfg Config) *Sweeper {
 		emptied: make(map[cluster.TopicID]bool), manifestErrs: make(map[cluster.TopicPartition]error),
 	}
 	s.toSweep, s.toManifest = cfg.Due(), cfg.Due()
+	s.scans = make(map[cluster.TopicPartition]backlogScan)
 	s.writeNow = make(chan struct{}, 1)
 	s.parts.todo = make(chan abortableUploads, abortQueueCapacity)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
@@ -232,10 +236,12 @@ func (s *Sweeper) sweepOnce(ctx context.Context) {
 		s.counts.failures.Add(1)
 	}
 	now := s.cfg.Now()
+	s.beginDeletionTurn()
 	s.toSweep.Visit(now, func(tp cluster.TopicPartition) time.Time {
 		r, epoch, leading := s.leader(tp)
 		switch t, ok := s.cfg.Topic(tp.Topic); {
 		case !leading || ctx.Err() != nil:
+			delete(s.scans, tp)
 			s.clearFailures(tp)
 			return due.Never
 		case r.CheckWritable() != nil:
@@ -266,6 +272,7 @@ func (s *Sweeper) sweepOnce(ctx context.Context) {
 	deleted := s.cfg.Catalog.DeletedTopics()
 	sweeps := alone && len(deleted) > 0 && ctx.Err() == nil && s.cfg.Responsible()
 	waiting := make(map[cluster.TopicID]bool, len(deleted))
+	s.beginDeletionTurn()
 	for _, topic := range deleted {
 		waiting[topic.Topic] = true
 		if sweeps {
