@@ -29,6 +29,7 @@ var (
 type position struct {
 	version    manifest.Version
 	generation int64
+	runs       []manifest.RunRef // the catalog lists their segments while it has that generation
 }
 
 func (f *Follower) stepWithRetries(ctx context.Context, tp cluster.TopicPartition, at *position) error {
@@ -65,7 +66,9 @@ func (f *Follower) step(ctx context.Context, tp cluster.TopicPartition, at *posi
 		return nil // nothing was uploaded yet
 	}
 	newest := listed[len(listed)-1]
-	if *at == (position{newest.Version, sum.Generation}) {
+	if at.generation != sum.Generation {
+		at.runs = nil // another broker, or a step that failed, has changed the list
+	} else if at.version == newest.Version {
 		return nil
 	}
 	m, err := w.Read(ctx, newest.Key)
@@ -75,13 +78,13 @@ func (f *Follower) step(ctx context.Context, tp cluster.TopicPartition, at *posi
 	if m.Deleted {
 		return ErrDeletedAtSource // its version is not kept: an undelete removes it, and goes on below it
 	}
-	view, err := recovery.ReadView(ctx, w, m)
+	view, err := recovery.ReadView(ctx, w, m, at.runs...)
 	if err != nil {
 		return err
 	}
 	generation, err := recovery.AdoptView(ctx, f.cfg.Store, f.cfg.Metadata, tp, sum.Generation, view)
 	if err == nil {
-		*at = position{newest.Version, generation}
+		*at = position{newest.Version, generation, m.Runs}
 	}
 	return err
 }

@@ -16,23 +16,26 @@ import (
 // View is the list of objects in one manifest of another cluster, after it was checked (A8).
 type View struct {
 	Manifest *manifest.Manifest
-	// Start and End are the offsets that an attached partition serves. The segments cover them without a gap.
+	// Start and End are the offsets that an attached partition serves. Segments and skipped cover them without a gap.
 	Start, End cluster.Offset
 	Segments   []request.RestoredSegment
+	// skipped holds the runs that were not read, because the catalog lists their segments already.
+	skipped []manifest.RunRef
 }
 
 // ReadView reads the list of a manifest that w.Read has returned. It adopts no footer, because the source may yet abandon
-// such an upload.
-func ReadView(ctx context.Context, w manifest.Writer, m *manifest.Manifest) (*View, error) {
+// such an upload. It skips the given runs, which must be those of the view that the catalog lists.
+func ReadView(ctx context.Context, w manifest.Writer, m *manifest.Manifest, adopted ...manifest.RunRef) (*View, error) {
 	damaged := func(format string, args ...any) error {
 		return &manifest.CorruptError{Key: w.Layout.ManifestKey(m.Partition, m.Version), Reason: fmt.Sprintf(format, args...)}
 	}
+	unread, skipped := withoutRuns(m, adopted)
 	stored := storedPartition{tp: m.Partition, summary: catalog.NewSummary()}
-	if err := stored.addManifestSegments(ctx, w, m); err != nil {
+	if err := stored.addManifestSegments(ctx, w, unread); err != nil {
 		return nil, err
 	}
 	// A manifest's list is read after its offsets, so retention and uploads may have moved on in between.
-	v := &View{Manifest: m, Start: max(m.LogStart, m.LiveStart)}
+	v := &View{Manifest: m, Start: max(m.LogStart, m.LiveStart), skipped: skipped}
 	for key, c := range stored.found {
 		if !strings.HasSuffix(key, c.ID.String()+manifest.SegmentSuffix) {
 			return nil, damaged("it names %q, which is not the object of segment %s", key, c.ID)
@@ -42,16 +45,17 @@ func ReadView(ctx context.Context, w manifest.Writer, m *manifest.Manifest) (*Vi
 		}
 	}
 	slices.SortFunc(v.Segments, func(a, b request.RestoredSegment) int { return cmp.Compare(a.Base, b.Base) })
-	v.End = v.Start
+	v.End = v.pastSkipped(v.Start)
 	epoch := cluster.NoLeaderEpoch
-	for i, s := range v.Segments {
+	for _, s := range v.Segments {
 		switch o := s.Object; {
-		case s.Base > v.End || s.Base < v.End && i > 0:
+		case s.Base > v.End || (s.Base < v.End && v.End > v.Start):
 			return nil, damaged("a segment with the offsets [%d, %d) follows offset %d", s.Base, s.End, v.End)
 		case o.FirstEpoch < epoch || catalog.CheckObject(s.ID, o, manifest.EpochMax) != nil:
 			return nil, damaged("the sizes or leader epochs of segment %s are impossible", s.ID)
 		}
-		v.End, epoch = s.End, s.Object.LastEpoch
+		v.End = v.pastSkipped(s.End)
+		epoch = s.Object.LastEpoch
 	}
 	if v.End < m.RemoteEnd {
 		return nil, damaged("its segments end at offset %d, not at %d", v.End, m.RemoteEnd)
@@ -59,7 +63,7 @@ func ReadView(ctx context.Context, w manifest.Writer, m *manifest.Manifest) (*Vi
 	return v, nil
 }
 
-// lastEpoch returns the highest leader epoch of the view's batches, or NoLeaderEpoch.
+// lastEpoch returns the highest leader epoch of the batches in Segments, or NoLeaderEpoch.
 func (v *View) lastEpoch() cluster.LeaderEpoch {
 	if len(v.Segments) == 0 {
 		return cluster.NoLeaderEpoch

@@ -33,14 +33,24 @@ var ErrSourceDiffers = errors.New("the source no longer has the records that wer
 // generation is the catalog's from before the view's manifest was listed. If the catalog has changed since, it may hold a later
 // manifest, and AdoptView fails with request.ErrInvalidSegmentState.
 func AdoptView(ctx context.Context, store objstore.Store, meta watch.Watch, tp cluster.TopicPartition, generation int64, v *View) (int64, error) {
-	sum, ours, err := meta.Catalog().Snapshot(tp, 0)
+	var sum catalog.Summary
+	var ours []catalog.Segment
+	var expiries []request.AdoptObjects
+	err := meta.Catalog().View(tp, func(current catalog.Summary, r catalog.Reader) (err error) {
+		sum = current
+		if ours, err = v.counterparts(sum, r); err != nil {
+			return err
+		}
+		expiries, err = expiryRequests(sum, r, v.Start)
+		return err
+	})
 	if err != nil {
 		return 0, err
 	}
 	if sum.Generation != generation {
 		return 0, request.Refuse(request.ErrInvalidSegmentState, "the list of objects has changed meanwhile")
 	}
-	if err := checkViewContinues(ctx, store, sum, ours, v); err != nil {
+	if err := checkViewContinues(ctx, store, sum, v); err != nil {
 		return 0, err
 	}
 	requests, err := adoptionRequests(sum, ours, v)
@@ -58,7 +68,7 @@ func AdoptView(ctx context.Context, store objstore.Store, meta watch.Watch, tp c
 			return 0, err
 		}
 	}
-	for _, r := range requests {
+	for _, r := range slices.Concat(expiries, requests) {
 		r.Partition = tp
 		r.LeaderEpoch = epoch
 		r.Generation = generation
@@ -70,16 +80,29 @@ func AdoptView(ctx context.Context, store objstore.Store, meta watch.Watch, tp c
 	return generation, nil
 }
 
+// expiryRequests returns the requests that move the log start towards an offset, until one command can expire the rest.
+func expiryRequests(sum catalog.Summary, r catalog.Reader, to cluster.Offset) (steps []request.AdoptObjects, _ error) {
+	from := sum.LogStart
+	for {
+		end, err := catalog.ExpiryStep(sum, r, from, to, catalog.MaxExpiredPerCommand)
+		if err != nil || end == to {
+			return steps, err
+		}
+		steps = append(steps, request.AdoptObjects{LogStart: end, RemoteEnd: sum.RemoteEnd})
+		from = end
+	}
+}
+
 // checkViewContinues requires that a view does not end before our list, and that our last offset has expired there or has the
 // same leader epoch. Two logs with the same epoch at an offset are the same up to it (I3).
-func checkViewContinues(ctx context.Context, store objstore.Store, sum catalog.Summary, ours []catalog.Segment, v *View) error {
+func checkViewContinues(ctx context.Context, store objstore.Store, sum catalog.Summary, v *View) error {
 	if v.End < sum.RemoteEnd {
 		return fmt.Errorf("its manifest ends at offset %d, and this partition at %d: %w", v.End, sum.RemoteEnd, ErrSourceDiffers)
 	}
-	if len(ours) == 0 || sum.RemoteEnd <= v.Start {
+	last := sum.RemoteEnd - 1
+	if sum.LiveCount == 0 || last < v.Start || v.skips(last) {
 		return nil
 	}
-	last := sum.RemoteEnd - 1
 	theirs := v.Segments[sort.Search(len(v.Segments), func(i int) bool { return v.Segments[i].End > last })]
 	epoch := theirs.Object.LastEpoch
 	if theirs.End > sum.RemoteEnd && theirs.Object.FirstEpoch != epoch { // the source has merged objects across our end

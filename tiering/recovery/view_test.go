@@ -289,7 +289,7 @@ func TestAViewMustContinueWhatWasServed(t *testing.T) {
 	check := func(start, end cluster.Offset, epoch cluster.LeaderEpoch) error {
 		s := viewSegment(start, end, 0)
 		s.Object.FirstEpoch, s.Object.LastEpoch = epoch, epoch
-		return checkViewContinues(t.Context(), nil, l.sum, l.segments, &View{Start: start, End: end, Segments: []request.RestoredSegment{s}})
+		return checkViewContinues(t.Context(), nil, l.sum, &View{Start: start, End: end, Segments: []request.RestoredSegment{s}})
 	}
 	require.NoError(t, check(0, 15, 0))
 	require.NoError(t, check(10, 15, 1000), "our last offset has expired")
