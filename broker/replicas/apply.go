@@ -296,7 +296,7 @@ func (m *Manager) openReplica(settings config.Topic, f folder, o openOptions) *r
 	r.home.Store(f.dir)
 	tp := f.TopicPartition()
 	cfg.Replicated = (!m.started || o.changed) && hasPeers(m.cfg.Watch.Image(), tp) // the controller is told of a lost tail (M10)
-	log, err := openLog(cfg)
+	log, err := m.openLogIn(f.dir, cfg)
 	if err != nil {
 		m.handleOpenFailure(r, o, cfg.Replicated, err)
 	} else {
@@ -358,6 +358,20 @@ func (m *Manager) handleOpenFailure(r *replica, o openOptions, replicated bool, 
 	if again || r.from.changed {
 		m.inbox.addFailure(r.TopicPartition(), err)
 	}
+}
+
+// openLogIn is openLog, which during the start may use the directory's ballast. Recovery writes a little, and a log
+// must be open before its segments can be removed to make room.
+func (m *Manager) openLogIn(d *dir, cfg locallog.Config) (log *locallog.Log, err error) {
+	if m.started {
+		return openLog(cfg)
+	}
+	err = d.ballast.RetryIfFull(func() (err error) {
+		log, err = openLog(cfg)
+		cfg.CleanStop, cfg.Rewrite = false, true // a second attempt follows a failure
+		return err
+	})
+	return log, err
 }
 
 // openLog opens a replica's log. With flush.messages=1 the high watermark cannot pass

@@ -5,7 +5,7 @@
 //
 // A log directory is full below disk.reserved.bytes of free space, after ENOSPC or EDQUOT, or with fewer than 8
 // free inodes. In the last three cases, writes resume once a test write succeeds and an eighth of the disk or
-// 128 MiB is free.
+// 128 MiB is free. Uploaded segments are evicted before that: near the reserve, or below a tenth of the inodes.
 //
 // After a kill, the records that were not synced are synced in the background, from 10 s after the next start.
 //
@@ -33,7 +33,7 @@
 //
 // # Goroutines
 //
-// One each: applies image changes; runs retention; schedules compaction; copies
+// One each: applies image changes; runs retention; removes surplus small segments; schedules compaction; copies
 // records back from a tier that was switched off; runs short periodic tasks (free
 // space, checkpoints, delayed deletions); reports
 // replica directories to the controller. Compaction adds one per log, up to
@@ -46,7 +46,7 @@
 // # Files
 //
 // broker/storage/logdir has the formats. This package adds the ballast to each log directory:
-// room for the checkpoints on a full disk. identifyFolder repairs a partition.metadata
+// room for the checkpoints and a start on a full disk. identifyFolder repairs a partition.metadata
 // before M2 applies.
 //
 // # Invariants

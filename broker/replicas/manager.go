@@ -252,6 +252,7 @@ func (m *Manager) Start(ctx context.Context) error {
 	m.workers.Go(m.runApplier)
 	m.workers.Go(m.runHousekeeping)
 	m.workers.Go(func() { m.Retention.run(m.ctx) })
+	m.workers.Go(func() { m.Retention.runSmallSegments(m.ctx) })
 	m.workers.Go(func() { m.Compaction.run(m.ctx) })
 	m.workers.Go(m.runBackfill)
 	m.workers.Go(m.runDirAssignmentReporter)
@@ -315,9 +316,10 @@ func (m *Manager) LeadershipApplied(tp cluster.TopicPartition) bool {
 }
 
 // Ready reports whether this broker leads every partition that the image says it should,
-// apart from those in failed log directories. If not, it gives the reasons.
+// apart from those in failed log directories. If not, it gives the reasons. A lack of file descriptors never makes
+// the broker unready, so that an operator can still reach it.
 func (m *Manager) Ready() (bool, []finding.Finding) {
-	reasons, waiting, starved := m.notReadyReasons()
+	reasons, waiting, starved := m.notReadyReasons(disk.IsOutOfDescriptors)
 	if waiting != "" {
 		reasons = append(reasons, finding.Finding{Code: "partitions-are-not-led-yet", Text: waiting})
 	}
@@ -329,14 +331,16 @@ func (m *Manager) Ready() (bool, []finding.Finding) {
 }
 
 // Servable is like Ready, but ignores replicas that could not be opened; unopened describes up to notReadyReasonsMax of them.
-// lackingDescriptors counts the replicas that are offline only for lack of file descriptors. Those never make the broker
-// unready, so that an operator can still reach it.
-func (m *Manager) Servable() (ok bool, unopened []string, lackingDescriptors int) {
-	found, waiting, lackingDescriptors := m.notReadyReasons()
-	return waiting == "", finding.Texts(found), lackingDescriptors
+// starved counts the replicas that are offline only for lack of file descriptors or disk space. They open by themselves
+// later, so a start does not wait for them.
+func (m *Manager) Servable() (ok bool, unopened []string, starved int) {
+	isShortage := func(err error) bool { return disk.IsOutOfDescriptors(err) || isDiskFullError(err) }
+	found, waiting, starved := m.notReadyReasons(isShortage)
+	return waiting == "", finding.Texts(found), starved
 }
 
-func (m *Manager) notReadyReasons() (unopened []finding.Finding, waiting string, lackingDescriptors int) {
+// notReadyReasons only counts the unopened replicas for whose error isShortage is true, and describes the others.
+func (m *Manager) notReadyReasons(isShortage func(error) bool) (unopened []finding.Finding, waiting string, starved int) {
 	img := m.cfg.Watch.Image()
 	if m.AppliedIndex() < img.Index() && m.AppliedIndex() == 0 {
 		return nil, "replicas: the metadata image is not applied yet", 0
@@ -351,8 +355,8 @@ func (m *Manager) notReadyReasons() (unopened []finding.Finding, waiting string,
 			continue // a failed directory does not keep the broker from being ready
 		}
 		if r.p == nil {
-			if disk.IsOutOfDescriptors(r.err) {
-				lackingDescriptors++
+			if isShortage(r.err) {
+				starved++
 			} else if len(unopened) < notReadyReasonsMax {
 				unopened = append(unopened, finding.Finding{Code: "replica-is-offline", Topics: []string{t.Name}, Text: fmt.Sprintf("replicas: %s is offline: %v", r.Key, r.err)})
 			}
@@ -363,7 +367,7 @@ func (m *Manager) notReadyReasons() (unopened []finding.Finding, waiting string,
 	if toLead > 0 {
 		waiting = fmt.Sprintf("replicas: %d partitions are not led yet", toLead)
 	}
-	return unopened, waiting, lackingDescriptors
+	return unopened, waiting, starved
 }
 
 const notReadyReasonsMax = 5

@@ -60,7 +60,7 @@ func (m *Manager) runHousekeeping() {
 		if marks.due(now) {
 			m.checkpoint(highWatermarks)
 		}
-		if len(flushes.waiting) == 0 && !slices.ContainsFunc(m.dirs, func(d *dir) bool { return d.room.underPressure }) {
+		if len(flushes.waiting) == 0 && !slices.ContainsFunc(m.dirs, func(d *dir) bool { return d.room.needsRoom() }) {
 			queue.WaitUntilDue(m.ctx, m.cfg.Now(), idleHousekeepingEvery)
 		}
 	}

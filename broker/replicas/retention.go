@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -53,17 +54,10 @@ func (t *Retention) Stats() RetentionStats {
 	}
 }
 
-// run makes a pass over the replicas that are due at each interval, until ctx ends.
+// run applies the limits of age and size, until ctx ends.
 func (t *Retention) run(ctx context.Context) {
-	timer := time.NewTimer(t.delay)
-	defer timer.Stop()
 	queue := t.hosted.queue()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-timer.C:
-		}
+	t.atEachInterval(ctx, func() {
 		future := 0
 		t.hosted.visit(ctx, queue, t.now(), func(r *replica) time.Time {
 			next, stamped := t.applyAndReschedule(ctx, r)
@@ -71,12 +65,25 @@ func (t *Retention) run(ctx context.Context) {
 			return next
 		})
 		t.future.Store(int64(future))
+	})
+}
+
+// atEachInterval calls pass after the initial delay and then at each interval, until ctx ends.
+func (t *Retention) atEachInterval(ctx context.Context, pass func()) {
+	timer := time.NewTimer(t.delay)
+	defer timer.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-timer.C:
+		}
+		pass()
 		timer.Reset(max(t.every, time.Millisecond))
 	}
 }
 
-// applyAndReschedule runs one pass over one replica and logs a failure, unless the replica was
-// deleted or lost its leadership meanwhile. It returns when the next pass is due, and the
+// applyAndReschedule runs one pass over one replica. It returns when the next pass is due, and the
 // number of segments with a timestamp in the future.
 func (t *Retention) applyAndReschedule(ctx context.Context, r *replica) (next time.Time, futureTimestampSegments int) {
 	now := t.now()
@@ -90,25 +97,32 @@ func (t *Retention) applyAndReschedule(ctx context.Context, r *replica) (next ti
 	if err != nil || len(plan.Removals) > 0 || plan.FutureStamped > 0 {
 		next = now
 	}
+	t.reportFailure(ctx, r, err)
+	return next, plan.FutureStamped
+}
+
+// reportFailure logs and counts err, unless it is nil or the replica was deleted or lost its leadership meanwhile.
+func (t *Retention) reportFailure(ctx context.Context, r *replica, err error) {
 	if err == nil || ctx.Err() != nil || errors.Is(err, partition.ErrClosed) || errors.Is(err, partition.ErrNotLeader) || errors.Is(err, locallog.ErrSourceChanged) {
-		return next, plan.FutureStamped
+		return
 	}
 	if _, ok := t.image().TopicByID(r.Meta.Topic); ok {
 		t.failures.Add(1)
 		t.logger.Warn("retention pass failed; the next one tries again", "partition", r.Key.String(), "err", err)
 	}
-	return next, plan.FutureStamped
 }
 
-// applyToReplica applies retention to one replica. If verifyRemote is set, it checks the object store before removing local
-// copies; otherwise it never waits for the store.
+// applyToReplica applies the limits of age and size to one replica. If verifyRemote is set, it checks the object store
+// before removing local copies; otherwise it never waits for the store.
 func (t *Retention) applyToReplica(ctx context.Context, r *replica, verifyRemote bool) (plan cleaner.RetentionPlan, err error) {
 	if s := r.p.Settings(); s.CleanupPolicy.Delete() || s.Tiered {
 		if err := r.p.VerifyMaxTimestamps(); err != nil {
 			return plan, err
 		}
 	}
-	plan, _ = t.plan(r, false)
+	limits := RetentionLimits(r.p.Settings())
+	limits.SmallBytes = 0 // left to runSmallSegments
+	plan = cleaner.PlanRetention(t.stateOf(r.p.Status(), false), limits)
 	if plan.Roll {
 		// Even if the disk is too full for a new segment, go on to remove the sealed segments.
 		if err := r.p.Roll(); err != nil && !errors.Is(err, partition.ErrDiskFull) {
@@ -124,16 +138,29 @@ func (t *Retention) applyToReplica(ctx context.Context, r *replica, verifyRemote
 		}
 	}
 	if plan.TrimBelow != cluster.NoOffset {
-		if verifyRemote && t.recheck != nil && r.p.Settings().Tiered {
-			t.recheck(ctx, r.TopicPartition(), r.p.LocalLogStartOffset(), plan.TrimBelow)
+		if verifyRemote {
+			t.recheckBelow(ctx, r, plan.TrimBelow)
 		}
-		removed, bytes, err := r.p.TrimLocal(ctx, plan.TrimBelow)
-		t.countRemoved(r, removed, bytes, plan.Removals[0].Reason)
-		if err != nil {
+		if err := t.removeBelow(ctx, r, plan.TrimBelow, plan.Removals[0].Reason); err != nil {
 			return plan, err
 		}
 	}
 	return plan, t.trimWithinFirstSegment(ctx, r, r.p.LogStartOffset(), segmentTrimCopyBytesMax, cleaner.ReasonLogStart)
+}
+
+// recheckBelow checks that the object store still has a replica's local segments below an offset. The replica then
+// keeps those that the store lacks.
+func (t *Retention) recheckBelow(ctx context.Context, r *replica, below cluster.Offset) {
+	if t.recheck != nil && r.p.Settings().Tiered {
+		t.recheck(ctx, r.TopicPartition(), r.p.LocalLogStartOffset(), below)
+	}
+}
+
+// removeBelow removes and counts the local segments that end at or below an offset.
+func (t *Retention) removeBelow(ctx context.Context, r *replica, below cluster.Offset, why cleaner.RemovalReason) error {
+	removed, bytes, err := r.p.TrimLocal(ctx, below)
+	t.countRemoved(r, removed, bytes, why)
+	return err
 }
 
 // trimWithinFirstSegment removes the first segment's records below an offset by copying the remaining records. The copy may use up to
@@ -158,9 +185,20 @@ func (t *Retention) countRemoved(r *replica, removed int, bytes int64, why clean
 // plan computes which segments retention would remove from a replica, with or without disk pressure.
 func (t *Retention) plan(r *replica, diskPressure bool) (cleaner.RetentionPlan, partition.Status) {
 	s := r.p.Status() // takes RemoteEndOffset before the segments
+	return cleaner.PlanRetention(t.stateOf(s, diskPressure), RetentionLimits(r.p.Settings())), s
+}
+
+// removalsFor returns the segments that a replica's plan removes for one reason, in log order.
+func (t *Retention) removalsFor(r *replica, why cleaner.RemovalReason) []cleaner.Removal {
+	plan, _ := t.plan(r, why == cleaner.ReasonDiskPressure)
+	return slices.DeleteFunc(plan.Removals, func(removal cleaner.Removal) bool { return removal.Reason != why })
+}
+
+func (t *Retention) stateOf(s partition.Status, diskPressure bool) cleaner.RetentionState {
 	state := cleaner.RetentionState{
 		Now: t.now(), Leading: s.Leading, Tiered: s.Remote, LogStart: s.LogStartOffset,
 		HighWatermark: s.HighWatermark, RemoteEnd: s.RemoteEndOffset, DiskPressure: diskPressure && s.Tiered,
+		Segments: make([]cleaner.Segment, 0, len(s.Segments)),
 	}
 	for _, segment := range s.Segments {
 		state.Segments = append(state.Segments, cleaner.Segment{
@@ -168,7 +206,7 @@ func (t *Retention) plan(r *replica, diskPressure bool) (cleaner.RetentionPlan, 
 			MaxTimestamp: segment.MaxTimestamp, Written: segment.Modified, Sealed: segment.Sealed,
 		})
 	}
-	return cleaner.PlanRetention(state, RetentionLimits(r.p.Settings())), s
+	return state
 }
 
 // RetentionLimits derives the retention limits from a topic's configuration. If tiering is disabled, the local.retention.* limits do
@@ -177,6 +215,9 @@ func RetentionLimits(t config.Topic) cleaner.RetentionLimits {
 	l := cleaner.RetentionLimits{Delete: t.CleanupPolicy.Delete(), Age: t.RetentionTime, Bytes: t.RetentionBytes, LocalAge: -1, LocalBytes: -1}
 	if t.Tiered {
 		l.LocalAge, l.LocalBytes = t.LocalRetentionTime, t.LocalRetentionBytes
+	}
+	if t.BuiltinLocalRetention {
+		l.SmallBytes = cleaner.SmallSegmentBytes(t.SegmentBytes)
 	}
 	return l
 }

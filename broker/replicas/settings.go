@@ -27,6 +27,7 @@ func (l liveSettings) topic(img *image.Image, t *image.Topic) config.Topic {
 	if t.IsAttached() { // only the source deletes and compacts, and nothing is uploaded (A2)
 		s.RetentionTime, s.RetentionBytes = config.Forever, config.Unlimited
 		s.LocalRetentionTime, s.LocalRetentionBytes = config.Forever, config.Unlimited
+		s.BuiltinLocalRetention = false
 		s.TierCopyDisabled, s.TierCompacted = true, false
 	}
 	if t.Hold != cluster.NoHold {

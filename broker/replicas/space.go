@@ -66,7 +66,8 @@ type headroom struct {
 	// quota: the last refusal was EDQUOT. fewInodes: fewer than inodesReserved are free.
 	quota, fewInodes atomic.Bool
 	// Only the housekeeping goroutine uses the fields below.
-	underPressure           bool
+	underPressure           bool // full, or short of bytes
+	inodes                  inodePressure
 	loggedAt                time.Time // when the incident was last logged; zero outside one
 	relieve, probed, tended time.Time
 }
@@ -98,8 +99,12 @@ func (h *headroom) update(u disk.Usage, reserve int64, probed bool) (shortageBeg
 		h.full.Store(false)
 	}
 	h.underPressure = h.full.Load() || u.FreeBytes < h.evictionThreshold(u, reserve)
+	h.inodes.update(u, probed)
 	return h.full.Load() && h.loggedAt.IsZero()
 }
+
+// needsRoom reports whether the directory is short of bytes or inodes.
+func (h *headroom) needsRoom() bool { return h.underPressure || h.inodes.wanted > 0 }
 
 // diskFull reports whether a directory refuses produce requests for lack of space.
 func (s *Space) diskFull(d *dir) bool {
@@ -205,7 +210,7 @@ func (s *Space) check(ctx context.Context, now time.Time) {
 			d.room.loggedAt = time.Time{}
 			s.logger.Info("log directory has room again: clients write", "dir", d.Path, "free_bytes", usage.FreeBytes, "reserved_bytes", s.reserve)
 		}
-		if d.room.underPressure && (began || now.Sub(d.room.relieve) >= reclaimSpaceInterval) {
+		if d.room.needsRoom() && (began || now.Sub(d.room.relieve) >= reclaimSpaceInterval) {
 			d.room.relieve = now
 			s.reclaimSpace(ctx, d)
 		}
@@ -253,7 +258,7 @@ func (s *Space) largestTopic(d *dir) (string, int64) {
 	return name, most
 }
 
-// reclaimSpace frees space in a full directory, removing the least valuable data first: files waiting for their deletion delay,
+// reclaimSpace frees bytes and inodes in a directory, removing the least valuable data first: files waiting for their deletion delay,
 // then expired segments, then as many uploaded segments as needed, oldest first, and finally the uploaded parts of the
 // remaining segments. Meanwhile, package tiering/backup arranges the upload of the records that are only local.
 func (s *Space) reclaimSpace(ctx context.Context, d *dir) {
@@ -268,11 +273,15 @@ func (s *Space) reclaimSpace(ctx context.Context, d *dir) {
 		}
 		_ = r.p.PurgeDeletedFiles()
 	}
+	s.evictForInodes(ctx, d, here)
+	if !d.room.underPressure {
+		return
+	}
 	for _, l := range s.evictableSegments(here) {
 		if ctx.Err() != nil || s.hasEnoughSpace(d) {
 			return
 		}
-		s.evictSegment(l)
+		s.evictBelow(l.r, l.removal.Segment.Next, cleaner.ReasonDiskPressure)
 	}
 	for _, r := range here {
 		if !r.p.Settings().Tiered || r.p.CheckWritable() != nil {
@@ -315,8 +324,7 @@ func (s *Space) MakeRoom(otherDir string, bytes int64) {
 			if usage, err := s.fs.Usage(d.Path); err != nil || usage.FreeBytes-bytes >= s.reserve {
 				break
 			}
-			l.removal.Reason = cleaner.ReasonRewriteSpace
-			s.evictSegment(l)
+			s.evictBelow(l.r, l.removal.Segment.Next, cleaner.ReasonRewriteSpace)
 		}
 	}
 }
@@ -352,11 +360,7 @@ func (s *Space) evictableSegments(hosted []*replica) []evictableSegment {
 	var all []evictableSegment
 	for _, r := range hosted {
 		var age time.Time
-		plan, _ := s.retention.plan(r, true)
-		for _, removal := range plan.Removals {
-			if removal.Reason != cleaner.ReasonDiskPressure {
-				continue
-			}
+		for _, removal := range s.retention.removalsFor(r, cleaner.ReasonDiskPressure) {
 			if removal.Segment.Written.After(age) {
 				age = removal.Segment.Written
 			}
@@ -369,13 +373,13 @@ func (s *Space) evictableSegments(hosted []*replica) []evictableSegment {
 	return all
 }
 
-func (s *Space) evictSegment(l evictableSegment) {
-	removed, bytes, err := l.r.p.TrimLocal(context.Background(), l.removal.Segment.Next)
+// evictBelow removes a replica's uploaded segments below an offset, and deletes their files at once.
+func (s *Space) evictBelow(r *replica, below cluster.Offset, why cleaner.RemovalReason) {
+	err := s.retention.removeBelow(context.Background(), r, below, why)
 	if err == nil {
-		err = l.r.p.PurgeDeletedFiles()
+		err = r.p.PurgeDeletedFiles()
 	}
-	s.retention.countRemoved(l.r, removed, bytes, l.removal.Reason)
 	if err != nil && !errors.Is(err, partition.ErrStorage) && !errors.Is(err, partition.ErrClosed) {
-		s.logger.Warn("a segment that the tier has cannot leave a full directory", "partition", l.r.Key.String(), "err", err)
+		s.logger.Warn("a segment that the tier has cannot leave a full directory", "partition", r.Key.String(), "err", err)
 	}
 }

@@ -14,14 +14,30 @@ import (
 	"strandline/integration/kit"
 )
 
-// TestOutOfInodes: another program takes every inode. The broker says so once, and
-// deleting records ends the shortage.
-func TestOutOfInodes(t *testing.T) {
+// smallVolume mounts a file system with 300 inodes.
+func smallVolume(t *testing.T, size string) string {
 	fs := t.TempDir()
-	if syscall.Mount("none", fs, "tmpfs", 0, "size=1g,nr_inodes=300") != nil {
+	if syscall.Mount("none", fs, "tmpfs", 0, "nr_inodes=300,size="+size) != nil {
 		kit.Missing(t, "the right to mount a file system")
 	}
 	t.Cleanup(func() { require.NoError(t, syscall.Unmount(fs, 0)) })
+	return fs
+}
+
+// takeAllInodes fills a file system with empty files, and returns their folder.
+func takeAllInodes(t testing.TB, fs string) string {
+	dir := fs + "/others"
+	require.NoError(t, os.MkdirAll(dir, 0o700))
+	for i := 0; os.WriteFile(fmt.Sprint(dir, "/", i), nil, 0o600) == nil; {
+		i++
+	}
+	return dir
+}
+
+// TestOutOfInodes: another program takes every inode. The broker says so once, and
+// deleting records ends the shortage.
+func TestOutOfInodes(t *testing.T) {
+	fs := smallVolume(t, "1g")
 	b := start(t, t.TempDir(), map[string]string{"log.dirs": filepath.Join(fs, "logs")})
 	b.create("t", 1, map[string]string{"internal.segment.bytes": "2000"})
 	b.mustWrite("t", 0, 20, 1500)
@@ -29,9 +45,7 @@ func TestOutOfInodes(t *testing.T) {
 		_, err := os.Stat(fs + "/logs/ballast")
 		return err == nil
 	})
-	for i := 0; os.WriteFile(fmt.Sprint(fs, "/other", i), nil, 0o600) == nil; {
-		i++
-	}
+	takeAllInodes(t, fs)
 	b.fill("t", 1500)
 	kit.Eventually(t, 20*time.Second, "log and /readyz name the cause", func() bool {
 		code, body := b.Get("/readyz")

@@ -21,6 +21,7 @@
 //     must wait, and each second in a bucket topic.
 //   - Local retention runs every log.retention.check.interval.ms. Due at retention.ms and
 //     local.retention.ms of the oldest segment.
+//   - The limit on small local segments runs at the same interval. Never due.
 //   - Local compaction runs every log.cleaner.backoff.ms. Due at min.compaction.lag.ms,
 //     max.compaction.lag.ms and delete.retention.ms.
 //   - Compaction in the tier runs at least every second. Due at the same times as local compaction.

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"path"
+	"strconv"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -26,12 +27,18 @@ func IsOutOfDescriptors(err error) bool {
 // diskToBallastRatio limits a ballast file to 1/16 of its file system.
 const diskToBallastRatio = 16
 
+// inodesToBallastRatio limits the reserved inodes to 1/8 of those of the file system.
+const inodesToBallastRatio = 8
+
 // BallastConfig configures a Ballast.
 type BallastConfig struct {
 	// Name is the path of the ballast file, inside the directory that it reserves space for.
 	Name string
 	// MaxBytes bounds the ballast file, which also takes at most 1/16 of the file system.
 	MaxBytes int64
+	// MaxInodes bounds the empty files that reserve inodes, which also take at most 1/8 of the file system's. They are
+	// in the folder Name + ".inodes", and are released with the ballast file.
+	MaxInodes uint64
 	// Of and Effect are inserted into log messages. Of describes the directory, and Effect says what follows when the reserved
 	// space is released.
 	Of, Effect string
@@ -53,6 +60,8 @@ type Ballast struct {
 	// made counts how often the ballast file was created. When several writes find the disk full, it ensures that only one
 	// removes the file and the others just retry.
 	made atomic.Int64
+	// inodesHeld is set once this process has reserved the inodes.
+	inodesHeld atomic.Bool
 }
 
 // NewBallast returns a ballast on fs, which counts as held if its file exists. It creates
@@ -80,19 +89,68 @@ func (b *Ballast) KeepReserved(ctx context.Context, keepFreeBytes int64, wanted 
 			return
 		case <-tick:
 		}
-		if !wanted() || b.Held() {
+		if !wanted() {
 			continue
 		}
+		wasHeld := b.Held()
 		if err := b.Reserve(keepFreeBytes); err != nil && !IsNoSpace(err) {
 			b.cfg.Logger.Warn("the reserve of "+b.cfg.Of+" cannot be made yet", "dir", path.Dir(b.cfg.Name), "err", err)
-		} else if b.Held() {
+		} else if b.Held() && !wasHeld {
 			b.cfg.Logger.Info(b.cfg.Of+" has a reserve for when the disk is full", "file", b.cfg.Name)
 		}
 	}
 }
 
-// Reserve creates the ballast file if it is missing and at least keepFreeBytes would stay free. Call it periodically.
+// Reserve reserves the bytes and inodes that are not held yet, if there is room. Call it periodically.
 func (b *Ballast) Reserve(keepFreeBytes int64) error {
+	if err := b.reserveBytes(keepFreeBytes); err != nil {
+		return err
+	}
+	return b.reserveInodes()
+}
+
+func (b *Ballast) inodesDir() string { return b.cfg.Name + ".inodes" }
+
+// reserveInodes creates the missing empty files, if the ballast file is held and as many inodes would stay free.
+func (b *Ballast) reserveInodes() error {
+	if b.cfg.MaxInodes == 0 || b.inodesHeld.Load() {
+		return nil
+	}
+	usage, err := b.Usage(path.Dir(b.cfg.Name))
+	if err != nil {
+		return err
+	}
+	count := min(b.cfg.MaxInodes, usage.TotalInodes/inodesToBallastRatio)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if !b.held.Load() || usage.FreeInodes < 2*count {
+		return nil
+	}
+	if err := b.createEmptyFiles(count); err != nil {
+		return errors.Join(err, b.FS.RemoveAll(b.inodesDir()))
+	}
+	b.inodesHeld.Store(true)
+	return nil
+}
+
+func (b *Ballast) createEmptyFiles(count uint64) error {
+	if err := b.FS.MkdirAll(b.inodesDir()); err != nil {
+		return err
+	}
+	for i := range count {
+		f, err := b.FS.Create(path.Join(b.inodesDir(), strconv.FormatUint(i, 10)))
+		if err == nil {
+			err = f.Close()
+		}
+		if err != nil && !errors.Is(err, os.ErrExist) {
+			return err
+		}
+	}
+	return nil
+}
+
+// reserveBytes creates the ballast file if it is missing and at least keepFreeBytes would stay free.
+func (b *Ballast) reserveBytes(keepFreeBytes int64) error {
 	if b.held.Load() {
 		return nil
 	}
@@ -137,7 +195,12 @@ func (b *Ballast) createFile(size int64) error {
 	return errors.Join(err, f.Close())
 }
 
+// remove removes the ballast file last, because that file tells the next start that there is something to release.
 func (b *Ballast) remove() error {
+	b.inodesHeld.Store(false)
+	if err := b.FS.RemoveAll(b.inodesDir()); err != nil {
+		return err
+	}
 	if err := b.FS.Remove(b.cfg.Name); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
@@ -169,8 +232,8 @@ func (b *Ballast) release(timesCreated int64, cause error) (retry bool) {
 	return true
 }
 
-// retryIfFull calls do. If the disk is full, it releases the ballast, if any, and calls do again.
-func (b *Ballast) retryIfFull(do func() error) error {
+// RetryIfFull calls do. If the disk is full, it releases the ballast, if any, and calls do again.
+func (b *Ballast) RetryIfFull(do func() error) error {
 	made := b.made.Load()
 	err := do()
 	if err != nil && IsNoSpace(err) && b.release(made, err) {
@@ -181,7 +244,7 @@ func (b *Ballast) retryIfFull(do func() error) error {
 
 func (b *Ballast) open(open func() (File, error)) (File, error) {
 	var f File
-	err := b.retryIfFull(func() (err error) { f, err = open(); return err })
+	err := b.RetryIfFull(func() (err error) { f, err = open(); return err })
 	if err != nil {
 		return nil, err
 	}
@@ -198,23 +261,23 @@ func (b *Ballast) Open(name string) (File, error) {
 }
 
 func (b *Ballast) Rename(oldName, newName string) error {
-	return b.retryIfFull(func() error { return b.FS.Rename(oldName, newName) })
+	return b.RetryIfFull(func() error { return b.FS.Rename(oldName, newName) })
 }
 
 func (b *Ballast) Link(oldName, newName string) error {
-	return b.retryIfFull(func() error { return b.FS.Link(oldName, newName) })
+	return b.RetryIfFull(func() error { return b.FS.Link(oldName, newName) })
 }
 
 func (b *Ballast) MkdirAll(dir string) error {
-	return b.retryIfFull(func() error { return b.FS.MkdirAll(dir) })
+	return b.RetryIfFull(func() error { return b.FS.MkdirAll(dir) })
 }
 
 func (b *Ballast) SyncDir(dir string) error {
-	return b.retryIfFull(func() error { return b.FS.SyncDir(dir) })
+	return b.RetryIfFull(func() error { return b.FS.SyncDir(dir) })
 }
 
 func (b *Ballast) Lock(name string) (c io.Closer, err error) {
-	err = b.retryIfFull(func() (err error) { c, err = b.FS.Lock(name); return err })
+	err = b.RetryIfFull(func() (err error) { c, err = b.FS.Lock(name); return err })
 	return c, err
 }
 
@@ -226,12 +289,12 @@ type ballastFile struct {
 }
 
 func (f *ballastFile) WriteAt(p []byte, off int64) (n int, err error) {
-	err = f.b.retryIfFull(func() (err error) { n, err = f.File.WriteAt(p, off); return err })
+	err = f.b.RetryIfFull(func() (err error) { n, err = f.File.WriteAt(p, off); return err })
 	return n, err
 }
 
 func (f *ballastFile) WriteV(bufs [][]byte, off int64) (n int, err error) {
-	err = f.b.retryIfFull(func() (err error) {
+	err = f.b.RetryIfFull(func() (err error) {
 		n, err = f.File.WriteV(append([][]byte(nil), bufs...), off)
 		return err
 	})
@@ -239,5 +302,5 @@ func (f *ballastFile) WriteV(bufs [][]byte, off int64) (n int, err error) {
 }
 
 func (f *ballastFile) Truncate(size int64) error {
-	return f.b.retryIfFull(func() error { return f.File.Truncate(size) })
+	return f.b.RetryIfFull(func() error { return f.File.Truncate(size) })
 }

@@ -48,6 +48,8 @@ type Topic struct {
 	// if configured as -2.
 	LocalRetentionTime  time.Duration
 	LocalRetentionBytes int64
+	// BuiltinLocalRetention is true if the topic is tiered and no level sets a local retention time or size.
+	BuiltinLocalRetention bool
 
 	Tiered            bool // remote.storage.enable
 	TierCopyDisabled  bool // remote.log.copy.disable
@@ -300,6 +302,8 @@ func EffectiveTopic(l Layers) Topic {
 	if n := l.int("local.retention.bytes"); n != -2 {
 		t.LocalRetentionBytes = min(sizeOrUnlimited(n), t.RetentionBytes)
 	}
+	localBytes := l.resolve(topicTable.byName["local.retention.bytes"])
+	t.BuiltinLocalRetention = localBytes.source == SourceDefault && l.usesBuiltinLocalRetention()
 	return t
 }
 

@@ -79,7 +79,7 @@ func topicKeys() []Key {
 		defineKey(LeaderThrottledKey, List, "", throttledReplicasRule{},
 			"Replicas that, as leaders, send within leader.replication.throttled.rate to followers that are not in sync: a list of PARTITION:BROKER, or * for all."),
 		defineKey("local.retention.bytes", Long, "-2", atLeast(-2),
-			"Bytes of a tiered partition to keep on the local disk. Older data is read from the tier. -2 uses retention.bytes. If neither this key nor local.retention.ms is set at any level, 1 GiB is kept.").
+			"Bytes of a tiered partition to keep on the local disk. Older data is read from the tier. -2 uses retention.bytes. If neither this key nor local.retention.ms is set at any level, 1 GiB is kept, but at most 256 uploaded segments that are below both 4 MiB and half of segment.bytes.").
 			withSynonyms("log.local.retention.bytes"),
 		defineKey("local.retention.ms", Long, "-2", atLeast(-2),
 			"How long a tiered partition keeps data on the local disk. -2 uses retention.ms.").

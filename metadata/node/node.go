@@ -116,6 +116,9 @@ func (n *Node) unreadableDirError(err error) error {
 		return n.dir.dirErrorf(errors.Join(ErrNewerFormat, err), "%v", err)
 	}
 	e := n.dir.dirErrorf(err, "%v", err)
+	if disk.IsNoSpace(err) { // nothing is damaged, so a rejoin would not help
+		return e
+	}
 	if errors.Is(err, state.ErrBadCurrentFolderFile) {
 		dir := path.Join(n.dir.path, "state")
 		e.Remedy = fmt.Sprintf("the next start rebuilds the state from the Raft log and its snapshot if you run: mv %s %s.damaged", dir, dir)

@@ -10,6 +10,7 @@ import (
 	"runtime"
 	"sync"
 	"sync/atomic"
+	"syscall"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -65,6 +66,7 @@ type Config struct {
 	// commit. Nil ends the process with status 1. If it returns, the
 	// goroutine that hit the failure ends (runtime.Goexit) or stops for ever,
 	// possibly with locks held: the DB must not be used any more, nor closed.
+	// This can happen during Open, which then never returns.
 	Fatal func(err error)
 	// Damaged, if set, is called when the engine's background work finds damage.
 	// Any goroutine may call it, repeatedly. It must not block.
@@ -153,6 +155,7 @@ func Open(cfg Config) (*DB, error) {
 					cfg.Damaged(&CorruptError{Dir: cfg.Dir, Cause: fmt.Errorf("%s: %w", info.Path, info.Details)})
 				}
 			},
+			FlushEnd: limitFlushFailuresInOpen(phase, engineLog),
 			WriteStallBegin: func(info pebble.WriteStallBeginInfo) {
 				log.Warn("metadata store is not keeping up with writes", "reason", info.Reason)
 			},
@@ -183,6 +186,24 @@ func Open(cfg Config) (*DB, error) {
 	d := &DB{dir: cfg.Dir, fs: files, db: db, phase: phase, tables: opts.MakeWriterOptions(0, formatVersion.MaxTableFormat())}
 	d.gate.cond.L = &d.gate.mu
 	return d, nil
+}
+
+// flushAttemptsInOpen is how often the disk may fail a flush while the database opens.
+const flushAttemptsInOpen = 5
+
+// limitFlushFailuresInOpen returns a listener that makes repeated disk errors of a flush fatal while the database
+// opens. Pebble retries a flush without end, and pebble.Open waits for the flush of the write-ahead log.
+func limitFlushFailuresInOpen(phase *atomic.Int32, log *logger) func(pebble.FlushInfo) {
+	var failures atomic.Int32
+	return func(info pebble.FlushInfo) {
+		// Err is also set for a flush that had nothing to write.
+		if phase.Load() != phaseOpening || !errors.As(info.Err, new(syscall.Errno)) {
+			return
+		}
+		if failures.Add(1) == flushAttemptsInOpen {
+			log.failAndBlock(fmt.Errorf("opening a metadata store: %w", info.Err))
+		}
+	}
 }
 
 // openPebble is pebble.Open with panics turned into errors. A panic leaks the

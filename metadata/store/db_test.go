@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"os"
 	"path"
+	"sync/atomic"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -325,6 +327,45 @@ func TestEveryCallFails(t *testing.T) {
 	}
 	require.Positive(t, fatals)
 	require.Positive(t, errs)
+}
+
+// Whichever write of Open first finds the disk full, Open returns or reports a fatal error.
+func TestOpenOnAFullDiskEnds(t *testing.T) {
+	written := disktest.NewCrash(1)
+	db := open(t, written, "/m/db")
+	commit(t, db, store.Sync, "k", "v") // Open must flush this
+	require.NoError(t, db.Close())
+	for _, refused := range []disktest.OpKind{disktest.OpCreate, disktest.OpWriteAt} {
+		for room := int64(0); ; room++ {
+			var calls atomic.Int64
+			files := written.Clone(nil)
+			full := disktest.NewFault(files, func(op disktest.Op) error {
+				if op.Kind == refused && calls.Add(1) > room {
+					return syscall.ENOSPC
+				}
+				return nil
+			})
+			ended := make(chan error, 16)
+			go func() {
+				db, err := store.Open(store.Config{FS: full, Dir: "/m/db", Fatal: func(err error) { ended <- err }})
+				if err == nil {
+					err = db.Close()
+				}
+				ended <- err
+			}()
+			err := <-ended
+			if err == nil {
+				require.Positive(t, room)
+				break
+			}
+			require.ErrorIs(t, err, syscall.ENOSPC)
+			again := open(t, files.Clone(nil), "/m/db")
+			_, found, err := again.Get([]byte("k"))
+			require.NoError(t, err)
+			require.True(t, found)
+			require.NoError(t, again.Close())
+		}
+	}
 }
 
 func TestCorruptTable(t *testing.T) {

@@ -2,6 +2,7 @@ package serve
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -33,21 +34,6 @@ type Process struct {
 // Run is the server command: it starts a node, serves until p.Stop is closed or
 // the node fails, and stops it.
 func Run(src configfile.Sources, p Process) error {
-	broker, warnings, _, err := configfile.Parse(src)
-	if err != nil {
-		return &ExitError{Code: ExitConfig, Err: err}
-	}
-	if broker.ReadyFile != "" {
-		made := append([]string{broker.MetadataLogDir, broker.Cache.Dir}, broker.LogDirs...)
-		if err := ready.CheckFile(broker.ReadyFile, made); err != nil {
-			return &ExitError{Code: ExitConfig, Err: err}
-		}
-	}
-	level := new(slog.LevelVar)
-	logger := newLogger(broker, level, p.Stderr)
-	for _, w := range warnings {
-		logWarning(logger, w)
-	}
 	ctx, cancel := context.WithCancelCause(context.Background())
 	defer cancel(nil)
 	go func() {
@@ -57,24 +43,40 @@ func Run(src configfile.Sources, p Process) error {
 		case <-ctx.Done():
 		}
 	}()
-	n, err := Start(ctx, Config{
-		Broker: broker, Version: p.Version, Commit: p.Commit, Logger: logger, LogLevel: level, Hook: stepHook(), Console: p.Console, Attach: p.Attach,
-		Listening: func() { notifySystemd(logger) }, Failed: func(err error) { cancel(err) },
+	var broker config.Broker
+	var warnings []config.Warning
+	err := runInterruptibly(ctx, func() (err error) {
+		broker, warnings, err = readConfig(src)
+		return err
 	})
 	if err != nil {
-		switch cause := context.Cause(ctx); cause {
-		case nil:
-			return err
-		case errStopped:
-			return nil
-		default:
-			return withDivergedMetadataExitCode(cause) // err only reports that the start was interrupted
-		}
+		return startError(ctx, err)
+	}
+	level := new(slog.LevelVar)
+	logger := newLogger(broker, level, p.Stderr)
+	for _, w := range warnings {
+		logWarning(logger, w)
+	}
+	cfg := Config{
+		Broker: broker, Version: p.Version, Commit: p.Commit, Logger: logger, LogLevel: level, Hook: stepHook(), Console: p.Console, Attach: p.Attach,
+		Listening: func() { notifySystemd(logger) }, Failed: func(err error) { cancel(err) },
+	}
+	var n *Node
+	err = runInterruptibly(ctx, func() (err error) {
+		n, err = Start(ctx, cfg)
+		return err
+	})
+	if errors.Is(err, errAbandoned) {
+		logger.Warn("a step of the start has not ended; the process does", "cause", context.Cause(ctx))
+	}
+	if err != nil {
+		return startError(ctx, err)
 	}
 	if src.Dev != nil && src.Dev.Temporary {
 		n.announcement.Temporary = src.Dev.Dir
 	}
-	if err := ready.Announce(p.Stdout, p.Command, p.Version, broker, n.announcement); err != nil {
+	announce := func() error { return ready.Announce(p.Stdout, p.Command, p.Version, broker, n.announcement) }
+	if err := runInterruptibly(ctx, announce); err != nil {
 		cancel(err)
 	}
 	<-ctx.Done()
@@ -85,7 +87,7 @@ func Run(src configfile.Sources, p Process) error {
 		logger.Error("stopping because the node cannot go on", "err", cause)
 	}
 	if cause != errStopped {
-		closeFailedNode(logger, n)
+		closeFailedNode(ctx, logger, n)
 		return withDivergedMetadataExitCode(cause)
 	}
 	stop, stopped := context.WithTimeout(context.Background(), shutdownTimeout)
@@ -97,26 +99,41 @@ func Run(src configfile.Sources, p Process) error {
 	return nil
 }
 
-const (
-	// failedHandoverTimeout is how long a failed node tries to tell the others that it is stopping.
-	failedHandoverTimeout = time.Second
-	// failedCloseTimeout bounds the whole shutdown of a failed node.
-	failedCloseTimeout = 5 * time.Second
-)
+// readConfig parses the configuration, and checks that ready.file can be written.
+func readConfig(src configfile.Sources) (config.Broker, []config.Warning, error) {
+	broker, warnings, _, err := configfile.Parse(src)
+	if err == nil && broker.ReadyFile != "" {
+		made := append([]string{broker.MetadataLogDir, broker.Cache.Dir}, broker.LogDirs...)
+		err = ready.CheckFile(broker.ReadyFile, made)
+	}
+	if err != nil {
+		return broker, nil, &ExitError{Code: ExitConfig, Err: err}
+	}
+	return broker, warnings, nil
+}
 
-// closeFailedNode closes a node after a fatal error, and gives up after failedCloseTimeout. A component that is waiting for the
+// startError returns Run's result for a start that has ended with err.
+func startError(ctx context.Context, err error) error {
+	switch cause := context.Cause(ctx); cause {
+	case nil:
+		return err
+	case errStopped:
+		return nil
+	default:
+		return withDivergedMetadataExitCode(cause) // err only reports that the start was interrupted
+	}
+}
+
+// failedHandoverTimeout is how long a failed node tries to tell the others that it is stopping.
+const failedHandoverTimeout = time.Second
+
+// closeFailedNode closes a node after the fatal error that has ended ctx. A component that is waiting for the
 // failed component may never stop, and must not delay the restart.
-func closeFailedNode(logger *slog.Logger, n *Node) {
+func closeFailedNode(ctx context.Context, logger *slog.Logger, n *Node) {
 	stop, stopped := context.WithTimeout(context.Background(), failedHandoverTimeout)
 	defer stopped()
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		_ = n.Close(stop) // the original failure is reported instead
-	}()
-	select {
-	case <-ended:
-	case <-time.After(failedCloseTimeout):
+	err := runInterruptibly(ctx, func() error { return n.Close(stop) })
+	if errors.Is(err, errAbandoned) { // in place of other errors, the original failure is reported
 		logger.Warn("some parts have not ended; the process does")
 	}
 }

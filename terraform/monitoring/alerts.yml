@@ -149,6 +149,14 @@ groups:
           summary: "{{ $labels.dir }} on {{ $labels.instance }} has under 10% of its space left."
           remedy: "Grow the volume, or lower local.retention.bytes (tiered topics) or retention.bytes of the largest topics."
 
+      - alert: StrandlineDiskInodesLow
+        expr: strandline_disk_free_inodes / strandline_disk_size_inodes < 0.1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.dir }} on {{ $labels.instance }} has under 10% of its inodes left."
+          remedy: "Check in `strandline tier status` that uploads keep up, then grow the volume, remove other files, or lower the retention of untiered topics."
+
       - alert: StrandlineDiskFilling
         expr: |
           predict_linear(strandline_disk_free_bytes[30m], 4 * 3600) < strandline_disk_reserved_bytes

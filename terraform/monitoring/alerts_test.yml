@@ -262,6 +262,21 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'strandline_disk_free_inodes{job="strandline", instance="a", dir="/logs"}', values: 105+0x60 95+0x59 125+0x79}
+      - {series: 'strandline_disk_size_inodes{job="strandline", instance="a", dir="/logs"}', values: 1000+0x200}
+    alert_rule_test:
+      - {alertname: StrandlineDiskInodesLow, eval_time: 70m, exp_alerts: []}
+      - alertname: StrandlineDiskInodesLow
+        eval_time: 120m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: strandline, instance: a, dir: /logs}
+            exp_annotations:
+              summary: "/logs on a has under 10% of its inodes left."
+              remedy: "Check in `strandline tier status` that uploads keep up, then grow the volume, remove other files, or lower the retention of untiered topics."
+      - {alertname: StrandlineDiskInodesLow, eval_time: 160m, exp_alerts: []}
+
+  - interval: 1m
+    input_series:
       - {series: 'strandline_disk_free_bytes{job="strandline", instance="a", dir="/logs"}', values: 350+0x60 347-3x59 170+0x79}
       - {series: 'strandline_disk_size_bytes{job="strandline", instance="a", dir="/logs"}', values: 1000+0x200}
       - {series: 'strandline_disk_reserved_bytes{job="strandline", instance="a", dir="/logs"}', values: 10+0x200}

@@ -116,7 +116,19 @@ func (c *Cache) bytesBelowDiskReserve(size int64) int64 {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return max(c.cfg.ReservedBytes-usage.FreeBytes+c.files.unwrittenBytes+size, 0)
+	meanSize := (c.files.charged + size) / int64(len(c.files.entries)+1)
+	return max(c.cfg.ReservedBytes-usage.FreeBytes+c.files.unwrittenBytes+size, inodesBelowReserve(usage)*meanSize)
+}
+
+// inodesBelowReserve returns how many inodes are missing for a sixth to be free. That is more than the log directories
+// want, so the cache never makes them evict segments. Some file systems always report none free, so that count is
+// ignored.
+func inodesBelowReserve(u disk.Usage) int64 {
+	reserve := u.TotalInodes / 6
+	if u.FreeInodes == 0 || u.FreeInodes >= reserve {
+		return 0
+	}
+	return int64(reserve - u.FreeInodes)
 }
 
 // restoreDiskReserve evicts files once other users of the disk have taken its free space.

@@ -58,6 +58,28 @@ func TestFullDisk(t *testing.T) {
 	})
 }
 
+// fewInodes has 600 inodes, of which others take 492.
+type fewInodes struct{ disk.FS }
+
+func (f fewInodes) Usage(dir string) (disk.Usage, error) {
+	names, err := f.List(dir)
+	return disk.Usage{FreeBytes: 1 << 40, FreeInodes: uint64(108 - len(names)), TotalInodes: 600}, err
+}
+
+func TestReservedInodes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cfg := testConfig(fewInodes{disktest.NewCrash(1)})
+		cfg.ReservedBytes = chunk
+		cfg.LimitBytes = 1 << 30
+		c, o := openWith(t, cfg), newObject(1)
+		for i := range 20 {
+			putInFiles(t, c, o, i, 1)
+			require.Equal(t, InFile, c.Presence(o.keys(i, 1)))
+			require.LessOrEqual(t, fileCount(c), 9)
+		}
+	})
+}
+
 // sharedDisk is a file system with a bound, of which others take a part.
 type sharedDisk struct {
 	disk.FS

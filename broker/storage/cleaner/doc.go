@@ -31,6 +31,9 @@
 //     clock would keep every later segment forever. RetentionPlan counts these segments.
 //   - R7 If only its uncommitted end saves a segment from R2, LogStartOffset moves to the
 //     high watermark. Followers may need that room to copy the end.
+//   - R8 Under the built-in local retention, R3 also removes the oldest segments while more
+//     than SmallSegmentsMax uploaded ones are small. A quiet partition never reaches the
+//     limit in bytes, so its files would otherwise grow with its age.
 //
 // # Rules of compaction
 //

@@ -1,10 +1,17 @@
 package cleaner
 
 import (
+	"slices"
 	"time"
 
 	"strandline/internal/cluster"
 )
+
+// SmallSegmentsMax is how many small uploaded segments a replica keeps (R8). It exceeds a week of hourly uploads.
+const SmallSegmentsMax = 256
+
+// SmallSegmentBytes returns the size below which a segment counts as small, for a topic's segment.bytes.
+func SmallSegmentBytes(segmentBytes int64) int64 { return min(4<<20, segmentBytes/2) }
 
 // RetentionLimits are a topic's effective retention settings. A negative value is no
 // limit; local limits are resolved (-2 already replaced by the total limit).
@@ -14,6 +21,7 @@ type RetentionLimits struct {
 	Bytes      int64
 	LocalAge   time.Duration
 	LocalBytes int64
+	SmallBytes int64 // segments below this size count against SmallSegmentsMax; 0: none do
 }
 
 // Segment is one local segment as retention sees it.
@@ -36,7 +44,7 @@ type RetentionState struct {
 	// RemoteEnd is RemoteEndOffset as the catalog last published it. It is
 	// read before Segments.
 	RemoteEnd    cluster.Offset
-	DiskPressure bool // free space of the directory is below its reserve
+	DiskPressure bool // the directory is short of bytes or inodes
 	Segments     []Segment
 }
 
@@ -51,6 +59,8 @@ const (
 	ReasonLocalAge          RemovalReason = "in the remote tier and older than local.retention.ms"
 	ReasonLocalBytes        RemovalReason = "in the remote tier and beyond local.retention.bytes"
 	ReasonDiskPressure      RemovalReason = "in the remote tier and free disk space is below disk.reserved.bytes"
+	ReasonSmallSegments     RemovalReason = "in the remote tier and the replica has too many small segments"
+	ReasonFewInodes         RemovalReason = "in the remote tier and the file system has few free inodes"
 	ReasonRewriteSpace      RemovalReason = "in the remote tier and a rewrite needs the room"
 	ReasonCompactedRemotely RemovalReason = "compacted in the remote tier"
 )
@@ -84,11 +94,15 @@ func PlanRetention(s RetentionState, limits RetentionLimits) RetentionPlan {
 	for _, segment := range s.Segments {
 		bytes += segment.Bytes
 	}
+	surplusEnd := s.smallSurplusEnd(limits.SmallBytes)
 	for i, segment := range s.Segments {
 		if segment.Next == segment.Base {
 			break // the active segment, empty
 		}
 		reason, moves := s.removalReason(plan.LogStart, segment, ages[i], bytes, limits)
+		if reason == "" && segment.Next <= surplusEnd {
+			reason = ReasonSmallSegments
+		}
 		if reason == "" {
 			for _, limit := range []time.Duration{limits.Age, limits.LocalAge} {
 				if at := s.Now.Add(limit - ages[i]); limit >= max(ages[i], 0) && (plan.Next.IsZero() || at.Before(plan.Next)) {
@@ -112,13 +126,31 @@ func PlanRetention(s RetentionState, limits RetentionLimits) RetentionPlan {
 	return plan
 }
 
+func (s RetentionState) isUploaded(segment Segment) bool {
+	return s.Tiered && segment.Sealed && segment.Next <= s.RemoteEnd
+}
+
+// smallSurplusEnd returns the end of the newest segment that R8 removes, or NoOffset.
+func (s RetentionState) smallSurplusEnd(smallBytes int64) cluster.Offset {
+	small := 0
+	for _, segment := range slices.Backward(s.Segments) {
+		if s.isUploaded(segment) && segment.Bytes < smallBytes {
+			small++
+		}
+		if small > SmallSegmentsMax {
+			return segment.Next
+		}
+	}
+	return cluster.NoOffset
+}
+
 // removalReason returns why the oldest remaining segment is removed, "" if it stays, and whether LogStartOffset moves with it.
 // logBytes is the size of the remaining log.
 func (s RetentionState) removalReason(logStart cluster.Offset, segment Segment, age time.Duration, logBytes int64, limits RetentionLimits) (RemovalReason, bool) {
 	if segment.Next <= logStart {
 		return ReasonLogStart, false
 	}
-	if s.Tiered && segment.Sealed && segment.Next <= s.RemoteEnd {
+	if s.isUploaded(segment) {
 		switch {
 		case limits.LocalAge >= 0 && age > limits.LocalAge:
 			return ReasonLocalAge, false

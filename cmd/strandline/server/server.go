@@ -94,14 +94,27 @@ func AsExitError(err error) error {
 	case err == nil:
 		return nil
 	case !errors.As(err, &e):
-		return &client.ExplainedError{Err: err}
+		return &client.ExplainedError{Err: withFullDiskRemedy(err)}
 	case e.Code == serve.ExitDirectory && (errors.Is(err, syscall.EROFS) || errors.Is(err, os.ErrPermission)):
 		return &usage.ExitError{Code: e.Code, Err: &client.ExplainedError{Err: fmt.Errorf("%w; user %d must be able to write there: check the directory's owner, "+
 			"a container's volumes, or the systemd unit's ReadWritePaths", e.Err, os.Geteuid())}}
 	case e.Code == serve.ExitListen:
 		return &usage.ExitError{Code: e.Code, Err: &client.ExplainedError{Err: fmt.Errorf("%w; stop what holds the address, or name another (listeners, admin.listeners; port 0 is any free port)", e.Err)}}
 	}
-	return &usage.ExitError{Code: e.Code, Err: &client.ExplainedError{Err: e.Err}}
+	return &usage.ExitError{Code: e.Code, Err: &client.ExplainedError{Err: withFullDiskRemedy(e.Err)}}
+}
+
+// withFullDiskRemedy adds the remedy to an error that a full disk has caused.
+func withFullDiskRemedy(err error) error {
+	const remove = "or remove other files from it, and start again; " +
+		"the files in remote.cache.dir and those named *.deleted in log.dirs are safe to remove"
+	switch {
+	case errors.Is(err, syscall.ENOSPC):
+		return fmt.Errorf("%w; the volume has no free space or inodes (see df -h and df -i): grow it %s", err, remove)
+	case errors.Is(err, syscall.EDQUOT):
+		return fmt.Errorf("%w; raise the volume's quota of bytes or files %s", err, remove)
+	}
+	return err
 }
 
 // runServer serves until ctx ends or SIGHUP arrives. A closing terminal can send SIGHUP twice, so it never cuts a stop short.

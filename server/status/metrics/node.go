@@ -42,12 +42,13 @@ func leaseCollector(r *status.Reporter) prometheus.Collector {
 }
 
 var (
-	diskFree     = desc("strandline_disk_free_bytes", "Free space of the file system that holds a directory, in bytes.", "dir")
-	diskSize     = desc("strandline_disk_size_bytes", "Size of the file system that holds a directory, in bytes.", "dir")
-	diskInodes   = desc("strandline_disk_free_inodes", "Files that the file system of a directory can still take. Absent where it reports no limit.", "dir")
-	diskReserved = desc("strandline_disk_reserved_bytes", "Free space below which a log directory refuses writes: disk.reserved.bytes.", "dir")
-	diskFull     = desc("strandline_disk_full", "1 while a log directory refuses writes for want of space, quota or inodes, else 0.", "dir")
-	diskOffline  = desc("strandline_disk_offline", "1 if a log directory is offline after an I/O error, else 0.", "dir")
+	diskFree      = desc("strandline_disk_free_bytes", "Free space of the file system that holds a directory, in bytes.", "dir")
+	diskSize      = desc("strandline_disk_size_bytes", "Size of the file system that holds a directory, in bytes.", "dir")
+	diskInodes    = desc("strandline_disk_free_inodes", "Files that the file system of a directory can still take. Absent where it reports no limit.", "dir")
+	diskInodesMax = desc("strandline_disk_size_inodes", "Files that the file system of a directory can hold. Absent where it reports no limit.", "dir")
+	diskReserved  = desc("strandline_disk_reserved_bytes", "Free space below which a log directory refuses writes: disk.reserved.bytes.", "dir")
+	diskFull      = desc("strandline_disk_full", "1 while a log directory refuses writes for want of space, quota or inodes, else 0.", "dir")
+	diskOffline   = desc("strandline_disk_offline", "1 if a log directory is offline after an I/O error, else 0.", "dir")
 
 	retentionSegments       = desc("strandline_retention_segments_removed_total", "Local segments removed by retention.")
 	retentionBytes          = desc("strandline_retention_bytes_removed_total", "Bytes of local segments removed by retention.")
@@ -69,7 +70,7 @@ func FetchSessions(h *api.Handler) []prometheus.Collector {
 
 // diskCollector reports the space in the directories, and what retention frees.
 func diskCollector(r *status.Reporter) prometheus.Collector {
-	return collector{[]*prometheus.Desc{diskFree, diskSize, diskInodes, diskReserved, diskFull, diskOffline, retentionSegments, retentionBytes, retentionFailures, futureTimestampSegments}, func(out sampleWriter) {
+	return collector{[]*prometheus.Desc{diskFree, diskSize, diskInodes, diskInodesMax, diskReserved, diskFull, diskOffline, retentionSegments, retentionBytes, retentionFailures, futureTimestampSegments}, func(out sampleWriter) {
 		b := r.Broker
 		seen := map[string]bool{}
 		for _, dir := range append([]string{b.MetadataLogDir, b.Cache.Dir}, b.LogDirs...) {
@@ -78,6 +79,7 @@ func diskCollector(r *status.Reporter) prometheus.Collector {
 				out.gauge(diskSize, float64(u.TotalBytes), dir)
 				if u.TotalInodes > 0 {
 					out.gauge(diskInodes, float64(u.FreeInodes), dir)
+					out.gauge(diskInodesMax, float64(u.TotalInodes), dir)
 				}
 				seen[dir] = true
 			}

@@ -1,0 +1,33 @@
+package serve
+
+import (
+	"context"
+	"errors"
+	"time"
+)
+
+// abandonAfter is how long a start, or the stop of a failed node, may go on after a signal or a fatal error.
+const abandonAfter = 5 * time.Second
+
+var errAbandoned = errors.New("a step has not ended in time")
+
+// runInterruptibly returns the result of step, or errAbandoned if step has not returned abandonAfter after the end of
+// ctx. A step cannot return while its disk hangs, nor after a fatal error of a metadata store.
+//
+// After errAbandoned, the caller must not read what step writes, and must end the process. For the files, that is the
+// same as a kill.
+func runInterruptibly(ctx context.Context, step func() error) error {
+	result := make(chan error, 1)
+	go func() { result <- step() }()
+	select {
+	case err := <-result:
+		return err
+	case <-ctx.Done():
+	}
+	select {
+	case err := <-result:
+		return err
+	case <-time.After(abandonAfter):
+		return errAbandoned
+	}
+}

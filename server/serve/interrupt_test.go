@@ -1,0 +1,36 @@
+package serve
+
+import (
+	"context"
+	"io"
+	"runtime"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestOnlyAnInterruptedStepIsAbandoned(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		takes := func(d time.Duration) func() error {
+			return func() error {
+				select {
+				case <-time.After(d):
+				case <-t.Context().Done():
+				}
+				return io.EOF
+			}
+		}
+		require.ErrorIs(t, runInterruptibly(ctx, takes(time.Hour)), io.EOF)
+		cancel()
+		require.ErrorIs(t, runInterruptibly(ctx, takes(abandonAfter-1)), io.EOF)
+		require.ErrorIs(t, runInterruptibly(ctx, takes(time.Hour)), errAbandoned)
+		storeFails := func() error {
+			runtime.Goexit()
+			return nil
+		}
+		require.ErrorIs(t, runInterruptibly(ctx, storeFails), errAbandoned)
+	})
+}
