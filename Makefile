@@ -16,7 +16,7 @@ PREFIX ?= /usr/local
 # No binary here keeps debug information, so the compiler need not write it.
 STATIC = CGO_ENABLED=0 GOFLAGS="-gcflags=all=-dwarf=false $$($(GO) env GOFLAGS) -trimpath"
 
-.PHONY: help build build-table test-table test-long-table bench-table install check-release release dependencies image chart push-chart manifests run cluster test test-rest test-all test-deploy test-nightly nightly-tests nightly-seeds nightly-loops nightly-race tools tools-deploy lint deadcode bench bench-kafka bench-tier bench-idle bench-partitions bench-mirror bench-bucket docs clean \
+.PHONY: help build build-table test-table test-long-table bench-table install check-release release dependencies image chart push-chart manifests run cluster test test-rest test-all test-deploy test-nightly nightly-tests nightly-seeds nightly-loops nightly-race tools tools-deploy lint deadcode bench bench-kafka bench-tier bench-age bench-idle bench-partitions bench-mirror bench-bucket docs clean \
   test-long test-long-upgrades test-long-cluster test-long-steady test-long-bucket-seeds test-long-queue-seeds test-long-mirror-seeds test-long-attach-seeds test-long-migration test-long-transactions test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak test-long-groups test-long-clients test-long-compaction test-long-security test-long-recovery test-long-operating test-long-bucket test-long-seeds test-long-scale test-long-brokers test-long-release test-long-helm test-long-terraform fuzz
 
 help: ## this list
@@ -323,6 +323,9 @@ bench-idle: ## CPU, memory and store requests of 6,000 idle partitions, and busy
 
 bench-partitions: ## CPU seconds of a failover, a start and a drain with 5,000 and 50,000 partitions, and their ratios
 	$(STATIC) $(GO) test -v ./integration/scale -run '^$$' -bench '^BenchmarkGrowth$$/$(LOAD)' -benchtime 1x -timeout 60m $(TESTFLAGS)
+
+bench-age: ## CPU, memory and store requests of the tier's operations after 3,000 and 30,000 hourly uploads; HOURS=300 is quicker
+	$(STATIC) $(GO) test -v ./integration/age -run '^$$' -bench '^BenchmarkAge$$' -benchtime 1x -timeout 30m $(TESTFLAGS) $(if $(HOURS),-hours $(HOURS))
 
 bench-mirror: ## a mirror of 2 GB from Kafka (LOAD=Copy), and 10,000 idle mirror partitions (LOAD=Idle)
 	$(STATIC) $(GO) test ./integration/cost -run '^$$' -bench '^BenchmarkMirror$$/$(LOAD)' -benchtime 1x -timeout 20m $(TESTFLAGS)

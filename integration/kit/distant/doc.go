@@ -3,8 +3,8 @@
 // at once. It counts requests and bytes.
 //
 // It shares the processors with the broker that is measured, so it does little
-// work. Objects are in memory. It checks no signature and no checksum, has one
-// bucket, and returns a listing as one page. Tests of correctness use real servers.
+// work. Objects are in memory. It checks no signature and no checksum, and has one
+// bucket. Tests of correctness use real servers.
 //
 // Goroutines: those of an HTTP server, which ends with the test.
 package distant

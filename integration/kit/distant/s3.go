@@ -1,11 +1,16 @@
 package distant
 
 import (
+	"cmp"
+	"encoding/base64"
+	"encoding/binary"
 	"encoding/xml"
 	"fmt"
+	"hash/crc32"
 	"io"
-	"maps"
+	"math"
 	"net/http"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,6 +21,8 @@ import (
 const (
 	crcHeader = "X-Amz-Checksum-Crc32c"
 	etag      = `"0"`
+
+	pageKeysMax = 1000
 )
 
 // object is immutable. Joining parts copies no bytes.
@@ -35,17 +42,63 @@ type Entry struct {
 }
 
 // List returns the objects with a prefix, in the order of their keys. It is no request.
-func (s *Store) List(prefix string) []Entry {
+func (s *Store) List(prefix string) []Entry { return s.listAfter(prefix, "", math.MaxInt) }
+
+func (s *Store) listAfter(prefix, after string, limit int) (entries []Entry) {
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	var entries []Entry
-	for _, key := range slices.Sorted(maps.Keys(s.objects)) {
-		o := s.objects[key]
-		if strings.HasPrefix(key, prefix) {
+	objects := s.objects
+	s.mu.Unlock()
+	for raw, o := range objects.From([]byte(max(prefix, after))) {
+		key := string(raw)
+		if !strings.HasPrefix(key, prefix) || len(entries) == limit {
+			break
+		}
+		if key != after {
 			entries = append(entries, Entry{key, o.size, o.modified})
 		}
 	}
 	return entries
+}
+
+// listPage answers a listing. A page's last key is the token for the next.
+func (s *Store) listPage(w http.ResponseWriter, query url.Values) {
+	size := pageKeysMax
+	if asked, err := strconv.Atoi(query.Get("max-keys")); err == nil && asked > 0 {
+		size = min(size, asked)
+	}
+	var page struct {
+		Contents              []Entry
+		IsTruncated           bool
+		NextContinuationToken string `xml:",omitempty"`
+	}
+	after := cmp.Or(query.Get("continuation-token"), query.Get("start-after"))
+	page.Contents = s.listAfter(query.Get("prefix"), after, size+1)
+	if len(page.Contents) > size {
+		page.Contents = page.Contents[:size]
+		page.IsTruncated = true
+		page.NextContinuationToken = page.Contents[size-1].Key
+	}
+	s.count(&s.counts.Listed, len(page.Contents))
+	answer(w, "ListBucketResult", page)
+}
+
+// Put stores an object as if it had been uploaded at some time. It is no request.
+func (s *Store) Put(key string, data []byte, modified time.Time) {
+	crc := binary.BigEndian.AppendUint32(nil, crc32.Checksum(data, crc32.MakeTable(crc32.Castagnoli)))
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.insertLocked(key, &object{
+		pieces:   [][]byte{data},
+		size:     int64(len(data)),
+		crc:      base64.StdEncoding.EncodeToString(crc),
+		modified: modified.UTC(),
+	})
+}
+
+func (s *Store) insertLocked(key string, o *object) {
+	edit := s.objects.Edit()
+	edit.Insert([]byte(key), o)
+	s.objects = edit.Commit()
 }
 
 func keyOf(r *http.Request) string {
@@ -56,8 +109,7 @@ func (s *Store) serve(w http.ResponseWriter, r *http.Request, body *stream) {
 	key, query := keyOf(r), r.URL.Query()
 	switch {
 	case query.Has("list-type"):
-		entries := slices.DeleteFunc(s.List(query.Get("prefix")), func(e Entry) bool { return e.Key <= query.Get("start-after") })
-		answer(w, "ListBucketResult", struct{ Contents []Entry }{entries})
+		s.listPage(w, query)
 	case query.Has("versioning"):
 		answer(w, "VersioningConfiguration", struct{}{})
 	case query.Has("uploads") && r.Method == http.MethodGet:
@@ -110,7 +162,9 @@ func (s *Store) remove(key, uploadID string) {
 	if uploadID != "" {
 		delete(s.uploads, uploadID)
 	} else {
-		delete(s.objects, key)
+		edit := s.objects.Edit()
+		edit.Delete([]byte(key))
+		s.objects = edit.Commit()
 	}
 }
 
@@ -194,28 +248,29 @@ func (s *Store) complete(w http.ResponseWriter, r *http.Request) {
 
 // publish stores an object unless the request's condition fails. The caller holds s.mu.
 func (s *Store) publish(w http.ResponseWriter, r *http.Request, o object) bool {
-	if _, exists := s.objects[keyOf(r)]; exists && r.Header.Get("If-None-Match") == "*" {
+	if _, exists := s.objects.Get([]byte(keyOf(r))); exists && r.Header.Get("If-None-Match") == "*" {
 		refuse(w, http.StatusPreconditionFailed, "PreconditionFailed")
 		return false
 	}
 	o.modified = time.Now().UTC()
-	s.objects[keyOf(r)] = o
+	s.insertLocked(keyOf(r), &o)
 	return true
 }
 
 // get answers a GET or a HEAD.
 func (s *Store) get(w http.ResponseWriter, r *http.Request, body *stream) {
 	s.mu.Lock()
-	o, ok := s.objects[keyOf(r)]
+	o, ok := s.objects.Get([]byte(keyOf(r)))
 	s.mu.Unlock()
+	if !ok {
+		refuse(w, http.StatusNotFound, "NoSuchKey")
+		return
+	}
 	from, last, status := int64(0), o.size-1, http.StatusOK
 	if n, _ := fmt.Sscanf(r.Header.Get("Range"), "bytes=%d-%d", &from, &last); n > 0 { // the end is optional
 		last, status = min(last, o.size-1), http.StatusPartialContent
 	}
 	switch {
-	case !ok:
-		refuse(w, http.StatusNotFound, "NoSuchKey")
-		return
 	case status == http.StatusPartialContent && (from < 0 || from > last):
 		refuse(w, http.StatusRequestedRangeNotSatisfiable, "InvalidRange")
 		return
@@ -237,7 +292,7 @@ func (s *Store) get(w http.ResponseWriter, r *http.Request, body *stream) {
 }
 
 // send writes the bytes of an object in [from, to).
-func (s *Store) send(w io.Writer, o object, from, to int64, body *stream) {
+func (s *Store) send(w io.Writer, o *object, from, to int64, body *stream) {
 	for _, piece := range o.pieces {
 		size := int64(len(piece))
 		if from < size && to > 0 {

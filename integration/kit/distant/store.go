@@ -8,6 +8,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"strandline/internal/radix"
 )
 
 // Bucket is the name of the only bucket.
@@ -40,6 +42,8 @@ type Counts struct {
 	// Gets asked for an object. Repeats are those that asked for the same key and
 	// range as a GET that was still in progress.
 	Gets, Repeats int
+	// Listed is the number of keys in the answers to listings.
+	Listed int
 	// Downloaded and Uploaded are bytes of objects.
 	Downloaded, Uploaded int
 }
@@ -54,7 +58,7 @@ type Store struct {
 	active   int            // requests in progress
 	ended    time.Time      // when the latest request ended
 	reading  map[string]int // GETs in progress, by path and range
-	objects  map[string]object
+	objects  radix.Tree[*object]
 	uploads  map[string]map[int]object // parts by upload id and number
 	begun    int                       // uploads so far
 	keepUpTo int64
@@ -73,7 +77,7 @@ func Start(t testing.TB) *Store {
 }
 
 func newStore() *Store {
-	return &Store{reading: map[string]int{}, objects: map[string]object{}, uploads: map[string]map[int]object{}}
+	return &Store{reading: map[string]int{}, uploads: map[string]map[int]object{}}
 }
 
 // Properties configures a broker to use the store.
