@@ -12,8 +12,9 @@
 //
 // # Upgrades
 //
-//   - TestRollingUpgrade starts from the last release, goes back, and upgrades again. The
-//     first repair waits for the last node, and then locks the old release out.
+//   - TestRollingUpgrade starts from the last release, goes back, and upgrades again.
+//   - TestUpgradeFromLevel5 and TestUpgradeFromLevel6 do the same from those levels. A newer
+//     feature waits for the last node, and then locks the old release out.
 //   - TestUpgradeToCompactionInTheTier starts from level 3. Only compacted topics may get
 //     the new formats.
 //   - TestUpgradeFromLevel2 goes by way of level 4. Newer features are refused while an old

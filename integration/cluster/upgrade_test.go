@@ -21,9 +21,8 @@ import (
 	"strandline/integration/kit"
 )
 
-// TestRollingUpgrade upgrades a cluster from the last release. The first repair of an object raises
-// the cluster's level while a node of that release runs, and every node can still go back afterwards.
-// Only an attachment or a protected topic needs a higher level, and a cluster with a tier of its own never attaches.
+// TestRollingUpgrade upgrades a cluster from the last release. A repair and a protected topic raise the cluster's
+// level while a node of that release runs, and every node can still go back afterwards.
 func TestRollingUpgrade(t *testing.T) {
 	// The build comes before t.Parallel, so that the compiler does not starve the clusters of other tests.
 	level := len(kit.Releases)
@@ -33,9 +32,28 @@ func TestRollingUpgrade(t *testing.T) {
 
 	require.NoError(t, os.Remove(u.object))
 	u.awaitRepair()
+	u.CreateTopic("ledger", 1, -1, "deletion.protection=true")
 	u.stop(1)
 	u.start(1, previous)
 	require.True(t, u.verifies())
+	u.stop(3)
+	u.start(3, "")
+	u.damaged.records()
+	u.clients.stopAndCheck()
+	require.Equal(t, level, u.Node(1).Feature(levelFeature))
+	_, err := u.clients.admin.DeleteTopic(t.Context(), "ledger")
+	require.ErrorIs(t, err, kerr.PolicyViolation)
+}
+
+// TestUpgradeFromLevel6 requires that a node of level 6 allows a repair, but no feature of level 7.
+func TestUpgradeFromLevel6(t *testing.T) {
+	kit.OnlyLong(t, "test-long-upgrades")
+	previous, _ := kit.EarlierBuild(t, kit.Releases[6])
+	t.Parallel()
+	u := upgradeAllButNode3(t, previous, 6)
+
+	require.NoError(t, os.Remove(u.object))
+	u.awaitRepair()
 	u.stop(3)
 	u.start(3, "")
 	u.damaged.records()
@@ -44,12 +62,9 @@ func TestRollingUpgrade(t *testing.T) {
 	t.Run("an attachment waits for the last node", func(t *testing.T) { attachBeside(t, previous, u.keyedCluster) })
 }
 
-// attachBeside requires that a node of the last release prevents an attachment and protection. Once it is replaced, the
+// attachBeside requires that a node of level 6 prevents an attachment and protection. Once it is replaced, the
 // attachment raises the format level and locks that release out.
 func attachBeside(t *testing.T, previous string, source *keyedCluster) {
-	if previous == "" {
-		t.Skip("this checkout lacks the last release")
-	}
 	const key = "remote.attach.url"
 	url := "file://" + source.store
 	c := kit.NewCluster(t, 3, map[string]string{key: url, "offsets.topic.num.partitions": "1"})

@@ -11,7 +11,15 @@ import (
 )
 
 // Releases holds the commit of the last release of each format level.
-var Releases = map[int]string{1: "994409a", 2: "f6bdcfa", 3: "5316061", 4: "e3c8fb26", 5: "9051e682", 6: "eb7557c6"}
+var Releases = map[int]string{
+	1: "994409a",
+	2: "f6bdcfa",
+	3: "5316061",
+	4: "e3c8fb26",
+	5: "9051e682",
+	6: "eb7557c6",
+	7: "45cd591b",
+}
 
 // EarlierBuild builds the server of an earlier commit. It returns false in a
 // checkout without that history, where the long forms fail instead. It builds nothing

@@ -19,6 +19,8 @@
 //     deleted topic and a recovered one.
 //   - Level 5 adds a bucket topic, a share group, a Streams group and a schema.
 //   - Level 6 adds a repaired object, and a mirror whose source is gone.
+//   - Level 7 adds a protected topic, and three lone brokers that are attached to the bucket:
+//     one follows, one is frozen, and one is a branch.
 //
 // From level 5 on, a lone broker also attaches to the sample's bucket, and follows its cluster.
 //

@@ -47,6 +47,8 @@ var features = []feature{
 	{5, writeSchema, checkSchema, map[string]string{"schema.registry.listeners": "http://127.0.0.1:0"}},
 	{6, writeRepair, nil, map[string]string{"bucket.write.adaptive.enable": "false"}}, // from this level on, writeBundle needs the key
 	{6, writeMirror, checkMirror, nil},
+	{7, writeProtection, checkProtection, nil},
+	{7, writeAttachments, checkAttachments, nil},
 }
 
 // writeReplicas fills a local, a tiered and a compacted topic in two leader epochs, and adds groups.
@@ -370,4 +372,17 @@ func checkMirror(c *sampleCluster) {
 	c.run("mirror", "failover", "old", "--execute")
 	c.Write("mirrored", 0, "after")
 	require.Equal(c.t, []string{"committed", "after"}, c.readCommitted("mirrored", 2))
+}
+
+func writeProtection(c *sampleCluster) {
+	c.create("ledger", 1, "deletion.protection=true")
+	c.Write("ledger", 0, "kept")
+}
+
+func checkProtection(c *sampleCluster) {
+	_, err := c.admin.DeleteTopic(c.t.Context(), "ledger")
+	require.ErrorIs(c.t, err, kerr.PolicyViolation)
+	c.run("topic", "alter", "ledger", "--config", "deletion.protection=false")
+	_, err = c.admin.DeleteTopic(c.t.Context(), "ledger")
+	require.NoError(c.t, err)
 }

@@ -89,6 +89,7 @@ type sampleCluster struct {
 	ports    fixedPorts
 	dir      string // holds the bucket and a folder for each node
 	admin    *kadm.Client
+	attached []string // the folders of the attached brokers that the features have written
 }
 
 func newSampleCluster(t *testing.T, level int) *sampleCluster {
@@ -135,7 +136,7 @@ func (c *sampleCluster) write(build, sample string) {
 	c.KillAll()
 
 	names := []string{"bucket"}
-	for _, node := range []string{"node-1", "node-2", "node-3"} {
+	for _, node := range append([]string{"node-1", "node-2", "node-3"}, c.attached...) {
 		require.NoError(t, os.Remove(filepath.Join(c.dir, node, "bucket")))
 		for _, dir := range []string{"a", "b", "metadata"} {
 			names = append(names, filepath.Join(node, dir))
