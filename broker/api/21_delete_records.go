@@ -11,7 +11,8 @@ import (
 	"strandline/metadata/image"
 )
 
-// concurrentRecordDeletionsMax limits how many replicated partitions a DeleteRecords request processes in parallel.
+// concurrentRecordDeletionsMax limits how many partitions a DeleteRecords request processes in parallel. Their
+// changes of the catalog then share the controller's syncs.
 const concurrentRecordDeletionsMax = 256
 
 // deleteRecords moves log start offsets forward. Success means that the new offset is durable.
@@ -52,11 +53,7 @@ func (h *Handler) deleteRecords(ctx context.Context, c call, req *kmsg.DeleteRec
 			if p.ErrorCode == codeNone {
 				p.ErrorCode = protectionCode(current, topic.ID)
 			}
-			switch {
-			case p.ErrorCode != codeNone:
-			case len(topic.Partitions[a.Partition].Replicas) == 1:
-				p.LowWatermark, p.ErrorCode = h.deleteRecordsBefore(ctx, replica, topic.Name, a)
-			default:
+			if p.ErrorCode == codeNone {
 				slots <- struct{}{}
 				deletions.Go(func() {
 					p.LowWatermark, p.ErrorCode = h.deleteRecordsBefore(ctx, replica, topic.Name, a)

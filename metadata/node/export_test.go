@@ -30,3 +30,8 @@ func (n *Node) Counts() state.Counts { return n.state.Counts() }
 
 // Snapshot takes now the snapshot that the quorum would take at its limits.
 func (n *Node) Snapshot() error { return n.quorum.Snapshot() }
+
+// TriggerElectionOn makes another voter start an election.
+func (n *Node) TriggerElectionOn(id cluster.BrokerID) error {
+	return n.quorum.TriggerElectionOn(n.voterServers()[id])
+}

@@ -19,10 +19,13 @@ import (
 )
 
 const (
-	// maxInFlightProposals is the number of in-flight items at which the loop stops accepting requests.
-	maxInFlightProposals = 1024
-	// proposalQueueCapacity holds maxInFlightProposals items, plus those that one more request adds.
-	proposalQueueCapacity = 4 * maxInFlightProposals
+	// maxInFlightProposals is the number of in-flight items at which the loop accepts only heartbeats. It is enough
+	// to fill each sync of the leader and the followers. More would only delay a heartbeat, which waits for them all.
+	maxInFlightProposals = 4 * quorum.BatchEntries
+	// maxInFlightWithHeartbeats is the number of in-flight items at which heartbeats wait too.
+	maxInFlightWithHeartbeats = 4 * maxInFlightProposals
+	// proposalQueueCapacity holds maxInFlightWithHeartbeats items, plus those that one more request adds.
+	proposalQueueCapacity = 4 * maxInFlightWithHeartbeats
 )
 
 // pendingRequest is a request to the controller, with the channel for its reply.
@@ -137,10 +140,13 @@ func (l *controllerLoop) run() {
 		// Only this goroutine empties done. If it took requests until queue and done were full, it would block in push for
 		// good.
 		if l.inFlight >= maxInFlightProposals {
-			heartbeats, requests = nil, nil
+			requests = nil
 		}
-		// Each command blocks this goroutine for a sync of the Raft log. Answers and heartbeats go first, or a queue of
-		// changes would outlast the brokers' leases.
+		if l.inFlight >= maxInFlightWithHeartbeats {
+			heartbeats = nil
+		}
+		// While Raft's queue is full, a command blocks this goroutine for a sync. Answers and heartbeats go first, or
+		// a queue of changes would outlast the brokers' leases.
 		select {
 		case it := <-l.done:
 			l.finishItem(it)

@@ -52,6 +52,8 @@
 //     state. Raft by itself rejects a request that begins in the trimmed part of the
 //     log. The leader then steps back until it sends its snapshot, which may be older
 //     than the follower's, and neither makes progress.
+//   - Q9 Proposals and barriers that arrive during a sync of the log share the next one, in
+//     batches of BatchEntries. Each is answered, at the latest by Close or Abandon.
 //
 // Errors: ErrNotLeader, ErrOutcomeUnknown, ErrClosed; *CorruptError for a
 // snapshot or log entry that cannot be read; else those of store and disk.

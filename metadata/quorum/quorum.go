@@ -219,6 +219,8 @@ func (q *Quorum) raftConfig() *raft.Config {
 	c.ElectionTimeout = q.cfg.Timers.Election + soleVoterTimeoutExtra
 	c.LeaderLeaseTimeout = q.cfg.Timers.Lease
 	c.CommitTimeout = q.cfg.Timers.Commit
+	c.BatchApplyCh = true // Q9
+	c.MaxAppendEntries = BatchEntries
 	c.NoSnapshotRestoreOnStart = true
 	c.NoLegacyTelemetry = true
 	c.ShutdownOnRemove = false
@@ -357,28 +359,6 @@ func (q *Quorum) Servers() ([]Server, error) {
 	return out, nil
 }
 
-// Proposal is a command that was given to Raft and may not be committed yet.
-type Proposal struct{ future raft.ApplyFuture }
-
-// Propose hands a command to Raft and returns once Raft took it, or refused.
-// Proposals of one goroutine keep their order. There is no timeout: a command
-// that timed out could still be applied.
-func (q *Quorum) Propose(data []byte) Proposal {
-	return Proposal{future: q.raft.Apply(data, 0)}
-}
-
-// Wait returns the machine's answer and the command's index, once it was
-// applied here.
-func (p Proposal) Wait() (answer any, index uint64, err error) {
-	if err := p.future.Error(); err != nil {
-		return nil, 0, translateRaftError(err)
-	}
-	return p.future.Response(), p.future.Index(), nil
-}
-
-// Barrier waits until every committed command before it is applied here.
-func (q *Quorum) Barrier() error { return translateRaftError(q.raft.Barrier(0).Error()) }
-
 // Snapshot takes a snapshot now and shortens the log.
 func (q *Quorum) Snapshot() error {
 	if err := q.reloadConfig(q.logs.beginSnapshot()); err != nil {
@@ -432,7 +412,7 @@ func (q *Quorum) Status() Status {
 	}
 }
 
-// Close stops Raft and closes the files. The caller must have waited for its proposals. A
+// Close stops Raft and closes the files. Unanswered proposals fail with ErrOutcomeUnknown. A
 // second Close returns the same result.
 func (q *Quorum) Close() error {
 	q.close.Do(func() {
