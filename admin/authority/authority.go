@@ -16,6 +16,9 @@ import (
 // clockSkewAllowance is how far new certificates are backdated, so that a machine with a slow clock accepts them.
 const clockSkewAllowance = time.Hour
 
+// NamePrefix begins the name of each authority that `strandline security init` makes.
+const NamePrefix = "Strandline CA "
+
 // KeyPair is a certificate and its private key, both in PEM.
 type KeyPair struct{ Certificate, Key []byte }
 

@@ -93,7 +93,7 @@ type Node struct {
 	Drain string `json:"drain,omitempty"`
 	// Cordoned says that all the node's log directories are in cordoned.log.dirs.
 	Cordoned bool `json:"cordoned,omitempty"`
-	// Note tells a reader why the node does not answer or is not ready.
+	// Note tells a reader why the node does not answer or is not ready, and which of its certificates expire.
 	Note string `json:"note,omitempty"`
 	// Findings holds the problems in Note in structured form. Older releases omit it.
 	Findings []finding.Finding `json:"findings,omitempty"`
@@ -173,3 +173,9 @@ func (p *Partition) Longest() (best *SurvivingReplica, unknown []SurvivingReplic
 	}
 	return best, unknown
 }
+
+// The codes of a node's findings about its certificates. Neither makes the cluster unhealthy.
+const (
+	CertificateExpiring finding.Code = "certificate-expires-soon"
+	CertificateExpired  finding.Code = "certificate-has-expired"
+)

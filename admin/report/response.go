@@ -83,6 +83,8 @@ type ProbeResult struct {
 	BadObjects int                `json:"badObjects,omitempty"` // damaged and missing objects that the broker knows of
 
 	BundleDeletionFails bool `json:"bundleDeletionFails,omitempty"` // the broker keeps failing to delete expired bundles
+	// Certificates are the warnings of expiring certificates. They do not affect readiness.
+	Certificates []finding.Finding `json:"certificates,omitempty"`
 	// AttachedWaiting is as in Node.
 	AttachedWaiting int `json:"attachedWaiting,omitempty"`
 }

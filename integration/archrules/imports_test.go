@@ -146,6 +146,7 @@ var table = map[string][]string{
 	"admin/release":    {},
 	"admin/units":      {},
 	"server/serve": {
+		"server/certificates",
 		"broker/mirror/fetcher", "broker/mirror/source", "broker/mirrorcoord",
 		"broker/bucket/forward", "broker/security/initialusers", "broker/security/relay", "server/httpauth",
 		"broker/quota", "broker/bucket/traffic", "schema/importer", "schema/registrycoord", "schema/rest",
@@ -181,7 +182,12 @@ var table = map[string][]string{
 	"server/httpauth":      {"schema/registry", "schema/rest", "broker/security/authorizer", "server/console/visit", "broker/admin", "broker/security/audit", "broker/security/relay", "broker/security/sasl", "internal/keystore", "internal/peer"},
 
 	"admin/report": {"broker/mirror", "broker/security/authorizer", "internal/cluster", "metadata/config", "tiering/billing"},
+	"server/certificates": {
+		"admin/authority", "admin/report", "broker/security/clientauth", "broker/security/sasl", "internal/keystore",
+		"metadata/image", "metadata/request", "schema/registryclient",
+	},
 	"server/status": {
+		"server/certificates",
 		"broker/mirror", "broker/mirrorcoord",
 		"broker/group", "broker/groupcoord", "broker/queue", "broker/queuecoord",
 		"broker/security/audit", "broker/security/authorizer",

@@ -23,6 +23,7 @@ type loadedStores struct {
 	pair     *tls.Certificate     // nil without a key store
 	trusted  []*x509.Certificate
 	roots    *x509.CertPool // nil selects the system's CAs
+	inUse    []Certificate
 	rules    []mappingRule
 	base     *tls.Config
 	server   *tls.Config
@@ -86,6 +87,7 @@ func loadStores(settings Settings, old *loadedStores) (*loadedStores, error) {
 			m.roots.AddCert(cert)
 		}
 	}
+	m.inUse = certificatesInUse(m.chain(), m.trusted)
 	if m.rules, err = parseMappingRules(settings.PrincipalRules); err != nil {
 		return nil, err
 	}
@@ -108,6 +110,9 @@ func loadStores(settings Settings, old *loadedStores) (*loadedStores, error) {
 
 // chain returns the key store's certificate and its issuers.
 func (m *loadedStores) chain() []*x509.Certificate {
+	if m.pair == nil {
+		return nil
+	}
 	var chain []*x509.Certificate
 	for _, der := range m.pair.Certificate {
 		cert, _ := x509.ParseCertificate(der) // cannot fail: the certificate was parsed when it was loaded

@@ -2,7 +2,6 @@ package keystore
 
 import (
 	"context"
-	"crypto/x509"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -69,6 +68,14 @@ func (s *Set) ForListener(listener string) *Store {
 	return s.stores[listener]
 }
 
+// ByListener returns the stores of all TLS listeners. The caller must not change the result.
+func (s *Set) ByListener() map[string]*Store {
+	if s == nil {
+		return nil
+	}
+	return s.stores
+}
+
 // Close stops polling the store files. It waits for a read in progress, but only until ctx ends.
 func (s *Set) Close(ctx context.Context) error {
 	if s != nil {
@@ -107,8 +114,7 @@ func (s *Set) reportLoaded(listener string) {
 	m := s.stores[listener].current.Load()
 	s.failing.WithLabelValues(listener).Set(0)
 	if len(m.trusted) > 0 {
-		last := slices.MaxFunc(m.trusted, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
-		s.expiry.WithLabelValues(listener, "trust").Set(float64(last.NotAfter.Unix()))
+		s.expiry.WithLabelValues(listener, "trust").Set(float64(lastToExpire(m.trusted).NotAfter.Unix()))
 	}
 	if m.pair == nil {
 		return

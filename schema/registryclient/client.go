@@ -55,7 +55,7 @@ func (c Options) New(urls string, settings map[string]string) (*sr.Client, error
 	if err != nil {
 		return nil, fmt.Errorf("the schema registry's login: %w", err)
 	}
-	keys, err := registryKeyStore(settings)
+	keys, err := OpenKeyStore(settings)
 	if err != nil {
 		return nil, fmt.Errorf("%sssl.*: %w", clientauth.RegistryPrefix, err)
 	}
@@ -129,8 +129,8 @@ func registryOAuthOptions(get func(key string) string, inherited map[string]stri
 	})}, err
 }
 
-// registryKeyStore opens the registry's TLS stores. nil means the system's CAs and no client certificate.
-func registryKeyStore(settings map[string]string) (*keystore.Store, error) {
+// OpenKeyStore opens the registry's TLS stores. nil means the system's CAs and no client certificate.
+func OpenKeyStore(settings map[string]string) (*keystore.Store, error) {
 	own := map[string]string{}
 	for key, value := range settings {
 		if strings.HasPrefix(key, clientauth.RegistryPrefix+"ssl.") {

@@ -17,6 +17,7 @@ import (
 
 func (n *Node) listenAdmin() error {
 	n.status = n.newReporter()
+	n.status.Certificates = n.watchCertificates()
 	n.admin = admin.New(n.withConsole(admin.Config{
 		Ready: n.status.Readiness, Metrics: metrics.WithHungDisks(n.registry, n.disks, n.watchedDirs()), Logger: n.cfg.Logger,
 		Handlers: n.status.Handlers(), Hosts: admin.AllowedHosts(&n.cfg.Broker), Sockets: n.descriptors.AdminSocketsMax,

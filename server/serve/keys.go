@@ -9,6 +9,7 @@ import (
 	"strandline/broker/security/sasl"
 	"strandline/internal/keystore"
 	"strandline/metadata/config"
+	"strandline/server/certificates"
 )
 
 // openKeyStores loads the key and trust stores of the TLS listeners.
@@ -21,6 +22,19 @@ func (n *Node) openKeyStores(context.Context) (err error) {
 		return &ExitError{Code: ExitConfig, Err: err}
 	}
 	return nil
+}
+
+// watchCertificates starts the warnings of expiring certificates. It does not wait for the cluster, because an expired
+// certificate can keep this node from joining.
+func (n *Node) watchCertificates() *certificates.Watch {
+	watch := certificates.Start(certificates.Config{
+		Listeners:      n.keys.ByListener(),
+		OAuthProviders: n.sasl.ProviderStores(),
+		Image:          n.meta.ImageIfOpen,
+		Logger:         n.cfg.Logger,
+	})
+	n.onClose("certificate warnings", watch.Close)
+	return watch
 }
 
 // CheckSecurity reads the key stores and login settings as a start would.

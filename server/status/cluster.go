@@ -197,10 +197,12 @@ func (r *Reporter) probeNode(ctx context.Context, q Query, node *report.Node, of
 	if node.Recovery, node.StoreError = answer.Recovery, answer.StoreError; node.Recovery != "" {
 		note(codeNeedsRecovery, node.Recovery)
 	}
+	trouble := strings.Join(finding.Texts(node.Findings), "; ")
+	node.Findings = append(node.Findings, answer.Certificates...)
 	node.Note = strings.Join(finding.Texts(node.Findings), "; ")
 	for i, c := range offline.copies {
 		if i >= len(answer.Copies) {
-			c.Error = cmp.Or(node.Note, "it runs no broker")
+			c.Error = cmp.Or(trouble, "it runs no broker")
 			continue
 		}
 		own := answer.Copies[i]
@@ -247,7 +249,7 @@ func adminURLWithAdvertisedHost(admin, advertisedAddress string) string {
 
 // answerProbe reports this node's health, and the log ends of its replicas of the requested partitions.
 func (r *Reporter) answerProbe(ctx context.Context, probe report.ProbeRequest) report.ProbeResult {
-	answer := report.ProbeResult{Node: r.Self, Serving: r.Serving()}
+	answer := report.ProbeResult{Node: r.Self, Serving: r.Serving(), Certificates: r.Certificates.Warnings()}
 	_, answer.Findings = r.readiness()
 	answer.Reasons = finding.Texts(answer.Findings)
 	answer.Directory, answer.Full = r.Mesh.Self().Directory.String(), []string{}

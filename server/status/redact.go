@@ -51,6 +51,7 @@ func redactProbeResult(f finding.Filter, p report.ProbeResult) report.ProbeResul
 		p.Findings = findingsOf("not-ready", p.Reasons...)
 	}
 	p.Findings, p.Reasons = f.RedactAll(p.Findings), nil
+	p.Certificates = f.RedactAll(p.Certificates)
 	p.Recovery, p.StoreError = f.RedactText(codeNeedsRecovery, p.Recovery), f.RedactText(codeStoreError, p.StoreError)
 	p.Full = editedCopy(p.Full, func(text *string) { *text = f.RedactText(codeDirectoryFull, *text) })
 	p.Copies = editedCopy(p.Copies, func(c *report.SurvivingReplica) { c.Error = f.RedactText(codeReplicaOffline, c.Error) })

@@ -60,7 +60,7 @@ func TestNoFreeTextReachesACallerWithHiddenTopics(t *testing.T) {
 	const compaction = " Activity During Object"
 	const tier = "Code URL Checksum Topic Key NextUpload Deleting Brokers Unanswered Usage Cost ZoneUsage Zones Mode" + compaction
 	requireHidden(t, redactProbeResult, "Directory Code")
-	requireHidden(t, redactProbeResult, "Directory Findings") // an older release
+	requireHidden(t, redactProbeResult, "Directory Findings Certificates") // an older release
 	requireHidden(t, redactTier, tier)
 	requireHidden(t, redactTier, tier+" Undeleted") // an older release
 	requireHidden(t, redactPartition, "Seals NextRetention Copies Mode"+compaction)

@@ -23,6 +23,7 @@ import (
 	"strandline/metadata/image"
 	"strandline/metadata/request"
 	"strandline/metadata/watch"
+	"strandline/server/certificates"
 	"strandline/tiering/archive"
 	"strandline/tiering/attach"
 	"strandline/tiering/backup"
@@ -69,6 +70,8 @@ type Reporter struct {
 	Authorizer *authorizer.Authorizer
 	Audit      *audit.Log
 	Serving    func() bool // false while the node starts or stops
+
+	Certificates *certificates.Watch
 
 	// Replicas and Parts are set later in the start, and stay nil without the broker role.
 	Replicas *replicas.Manager

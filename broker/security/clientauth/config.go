@@ -106,7 +106,7 @@ func parse(given map[string]string, iam *config.MirrorIAM) (s Config, err error)
 	s.TLS = strings.HasSuffix(protocol, "SSL")
 	// Load the TLS settings even if security.protocol is unset, because an HTTPS admin listener may need them.
 	if s.TLS || values["security.protocol"] == "" && len(values) > 0 {
-		if s.Stores, err = openKeyStore(values); err != nil {
+		if s.Stores, err = OpenKeyStore(values); err != nil {
 			return s, err
 		}
 	}
@@ -155,7 +155,8 @@ func filterPEMBlocks(content string, wantCertificates bool) string {
 	return cmp.Or(string(kept), content) // with no matching block, package keystore gets the whole file and reports the error
 }
 
-func openKeyStore(values map[string]string) (*keystore.Store, error) {
+// OpenKeyStore opens the key and trust stores of settings that have Java's names.
+func OpenKeyStore(values map[string]string) (*keystore.Store, error) {
 	if !strings.EqualFold(cmp.Or(values["enable.ssl.certificate.verification"], "true"), "true") {
 		return nil, errors.New("enable.ssl.certificate.verification: a broker's certificate is always verified; remove the key, and name the broker's authority in ssl.ca.location")
 	}

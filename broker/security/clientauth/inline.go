@@ -48,7 +48,7 @@ func inlineStores(values map[string]string, prefix string) error {
 	if err != nil {
 		return err
 	}
-	stores, err := openKeyStore(own)
+	stores, err := OpenKeyStore(own)
 	if err != nil {
 		return err
 	}

@@ -59,7 +59,11 @@ func TokenSource(m jaas.Module, tokenURL string) (func() (string, error), error)
 	if grant.ClientID == "" || grant.ClientSecret == "" || tokenURL == "" {
 		return nil, errors.New("OAUTHBEARER needs sasl.oauthbearer.token.endpoint.url, a client id and a client secret")
 	}
-	client, err := oauthProviderHTTPClient(m, tokenURL)
+	store, err := OpenProviderStore(m)
+	if err != nil {
+		return nil, err
+	}
+	client, err := oauthProviderHTTPClient(store, tokenURL)
 	if err != nil {
 		return nil, err
 	}
@@ -76,20 +80,21 @@ func TokenSource(m jaas.Module, tokenURL string) (func() (string, error), error)
 	}, nil
 }
 
-// oauthProviderHTTPClient returns the client for an OAuth provider. As in Kafka, the JAAS options
-// ssl.* configure its TLS. It follows no redirect, which could lead from HTTPS to HTTP.
-func oauthProviderHTTPClient(m jaas.Module, address string) (*http.Client, error) {
-	u, err := url.Parse(address)
-	if err != nil {
-		return nil, withoutURL(err)
-	}
+// OpenProviderStore opens the stores for TLS with an OAuth provider. As in Kafka, the JAAS options ssl.* name them.
+func OpenProviderStore(m jaas.Module) (*keystore.Store, error) {
 	settings, err := config.ClientTLS(m.Options)
 	if err != nil {
 		return nil, err
 	}
-	store, err := keystore.Open(settings)
+	return keystore.Open(settings)
+}
+
+// oauthProviderHTTPClient returns the client for an OAuth provider.
+// It follows no redirect, which could lead from HTTPS to HTTP.
+func oauthProviderHTTPClient(store *keystore.Store, address string) (*http.Client, error) {
+	u, err := url.Parse(address)
 	if err != nil {
-		return nil, err
+		return nil, withoutURL(err)
 	}
 	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true, TLSClientConfig: store.ClientConfig(u.Hostname())}
 	return &http.Client{

@@ -13,6 +13,7 @@ import (
 	"github.com/lestrrat-go/jwx/v3/jwt"
 
 	"strandline/broker/security/audit"
+	"strandline/internal/keystore"
 	"strandline/metadata/config"
 )
 
@@ -20,8 +21,26 @@ import (
 var bearerMessage = regexp.MustCompile(`^[ny],(?:a=(` + saslName + `))?,\x01(?:[A-Za-z]+=[^\x01]*\x01)*?` +
 	`auth=(?i:bearer) +(([\w-]+)\.[\w-]+\.([\w-]*))\x01(?:[A-Za-z]+=[^\x01]*\x01)*\x01$`)
 
+// ProviderStores returns the stores for TLS with each listener's OAuth provider.
+func (s *Service) ProviderStores() map[string]*keystore.Store {
+	stores := map[string]*keystore.Store{}
+	for listener, mechanisms := range s.listeners {
+		for _, m := range mechanisms {
+			if m.providerStore != nil {
+				stores[listener] = m.providerStore
+			}
+		}
+	}
+	return stores
+}
+
 func (s *Service) oauthServer(ctx context.Context, m *mechanism) (func(bool) exchangeStep, error) {
-	client, err := oauthProviderHTTPClient(m.module, m.OAuth.KeysURL)
+	store, err := OpenProviderStore(m.module)
+	if err != nil {
+		return nil, err
+	}
+	m.providerStore = store
+	client, err := oauthProviderHTTPClient(store, m.OAuth.KeysURL)
 	if err != nil {
 		return nil, err
 	}

@@ -16,6 +16,7 @@ import (
 	"strandline/broker/security/audit"
 	"strandline/internal/chans"
 	"strandline/internal/jaas"
+	"strandline/internal/keystore"
 	"strandline/metadata/access"
 	"strandline/metadata/config"
 )
@@ -50,6 +51,8 @@ type mechanism struct {
 	config.SASLMechanism
 	name   string
 	module jaas.Module
+	// providerStore is set if the listener accepts OAUTHBEARER.
+	providerStore *keystore.Store
 	// start begins an exchange. It is nil if the mechanism only serves the node's own login.
 	start func(node bool) exchangeStep
 }

@@ -88,7 +88,11 @@ func (s *clusterSetup) loadAuthority() (err error) {
 		if others, _ := fs.Glob(os.DirFS(s.dir), "*/"+trustFile); len(others) > 0 {
 			return fmt.Errorf("%s is missing, but %s exists; put the authority back, or name a new folder", name, others[0])
 		}
-		s.ca, err = authority.New(authority.CertificateRequest{Name: "Strandline CA " + rand.Text()[:8], Now: s.now, Lifetime: authorityDays * 24 * time.Hour})
+		s.ca, err = authority.New(authority.CertificateRequest{
+			Name:     authority.NamePrefix + rand.Text()[:8],
+			Now:      s.now,
+			Lifetime: authorityDays * 24 * time.Hour,
+		})
 		return err
 	}
 	if err == nil {

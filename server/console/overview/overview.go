@@ -107,6 +107,18 @@ func (v *view) dedupeNodeNotes() {
 	}
 }
 
+// CertificatesExpire reports whether a node warns of a certificate.
+func (v *view) CertificatesExpire() bool {
+	for _, n := range v.Nodes {
+		for _, f := range n.Findings {
+			if f.Code == report.CertificateExpiring || f.Code == report.CertificateExpired {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 func (v *view) Status() *report.Cluster { return &v.Cluster }
 
 // PartitionCount counts the partitions of all topics.
