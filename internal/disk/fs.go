@@ -51,6 +51,9 @@ type File interface {
 	// WriteV writes the buffers one after the other at off, in as few system
 	// calls as possible. It may change the slice of slices, not the bytes.
 	WriteV(bufs [][]byte, off int64) (int, error)
+	// Preload reads n bytes at off into the page cache, and waits for them. It may do
+	// nothing. It reports no error, since a read of those bytes will.
+	Preload(off, n int64)
 	// Truncate cuts or extends (with zeroes) the file to size bytes.
 	Truncate(size int64) error
 	// SyncData makes the file's data and size durable (fdatasync).

@@ -26,3 +26,4 @@ func (m memoryFile) Size() (int64, error)                { return int64(len(m.da
 func (m memoryFile) Name() string                        { return m.name }
 func (m memoryFile) Fd() (uintptr, bool)                 { return 0, false }
 func (m memoryFile) Close() error                        { return nil }
+func (m memoryFile) Preload(int64, int64)                {}

@@ -11,6 +11,14 @@ import (
 
 func uncache(string) {}
 
+// InPageCache has no kernel support here, so it is true only for a file without a descriptor.
+func InPageCache(f File, _, _ int64) bool {
+	_, onDisk := f.Fd()
+	return !onDisk
+}
+
+func (f *osFile) Preload(int64, int64) {}
+
 func (f *osFile) SyncData() error { return f.Sync() }
 
 func (f *osFile) WriteV(bufs [][]byte, off int64) (int, error) {

@@ -18,6 +18,8 @@ type Handle struct {
 	onClose func(error)
 	// lingersIn is set by HandleCache.ReleaseOwnerRefs, before it releases its reference.
 	lingersIn *HandleCache
+	// pool is set by MemoryPool.Region.
+	pool *MemoryPool
 }
 
 // NewHandle takes ownership of f and returns a handle with one reference.

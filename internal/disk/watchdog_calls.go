@@ -65,6 +65,11 @@ func (f *watchedFile) ReadAt(p []byte, off int64) (int, error) {
 	return f.File.ReadAt(p, off)
 }
 
+func (f *watchedFile) Preload(off, n int64) {
+	defer f.dir.beginCall().endCall()
+	f.File.Preload(off, n)
+}
+
 func (f *watchedFile) WriteAt(p []byte, off int64) (int, error) {
 	defer f.dir.beginCall().endCall()
 	return f.File.WriteAt(p, off)

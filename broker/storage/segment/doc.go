@@ -10,7 +10,7 @@
 // May not touch: state that spans segments: rolling, epochs, producer state, the
 // log's bounds. Append never syncs; the caller decides when to.
 //
-// Goroutines: none.
+// Goroutines: none. Range may start a load of disk.ReadAhead.
 //
 // Concurrency: one writer at a time calls OpenFile, Append, Seal, Truncate, WriteIndexes,
 // Recover, Rename and Close of a Segment; lookups may run beside it. mu is held over no

@@ -101,6 +101,8 @@ func (v *view) holdHandle(h *disk.Handle) {
 	v.heldNow++
 }
 
+func (v *view) logHandle() *disk.Handle { return v.held[0] }
+
 func (v *view) release() {
 	for _, h := range v.held[:v.heldNow] {
 		h.Release()
@@ -219,6 +221,10 @@ func (v *view) rangeWithinLimits(start, limit int64, from cluster.Offset, lim Re
 	}
 	indexed = indexed && e.Position >= start
 	r := Range{Start: start, End: max(start, e.Position), Next: from}
+	if limit > start {
+		// The walk reads at the end of the range. The bytes before it come first, so that the disk is read in order.
+		v.s.readAhead.Load(v.logHandle(), start, min(r.End+headerChunkBytes, v.bytes))
+	}
 	w := v.walkHeaders(r.End)
 	defer w.close()
 	if err := v.verifyOffsetEntry(e, indexed, &w); err != nil {

@@ -68,6 +68,8 @@ type Segment struct {
 	checkingTimes disk.Mutex
 	// checkedLog and checkedTxns are the cached handles that verifyCachedHandle has passed.
 	checkedLog, checkedTxns atomic.Pointer[disk.Handle]
+	// readAhead follows the callers of Range that miss the page cache.
+	readAhead disk.ReadAhead
 
 	// Only the writer uses these fields: how much of each in-memory index is in its file,
 	// and the log bytes since the last index entry.

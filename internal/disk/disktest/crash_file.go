@@ -233,6 +233,8 @@ func (f *crashFile) Name() string { return f.name }
 
 func (f *crashFile) Fd() (uintptr, bool) { return 0, false }
 
+func (f *crashFile) Preload(int64, int64) {}
+
 func (f *crashFile) Close() error {
 	if f.closed.Swap(true) {
 		return pathError("close", f.name, os.ErrClosed)
