@@ -32,9 +32,10 @@ const LimitConvertedBytes = "converted_bytes"
 // downConverter holds the shared limits and buffers for converting fetches to message formats v0 and v1.
 type downConverter struct {
 	bytes    *semaphore.Weighted
-	slots    chan struct{} // semaphore for concurrent conversions
-	rotation atomic.Uint32 // rotates the partition that is converted first
-	tools    sync.Pool     // holds *downConvertBuffers
+	pool     disk.MemoryPool // reports a shortage of bytes
+	slots    chan struct{}   // semaphore for concurrent conversions
+	rotation atomic.Uint32   // rotates the partition that is converted first
+	tools    sync.Pool       // holds *downConvertBuffers
 }
 
 type downConvertBuffers struct {
@@ -47,9 +48,20 @@ type downConvertBuffers struct {
 func newDownConverter() *downConverter {
 	return &downConverter{
 		bytes: semaphore.NewWeighted(convertedTotalBytesMax),
+		pool:  disk.MemoryPool{Name: "records converted for old clients"},
 		slots: make(chan struct{}, runtime.GOMAXPROCS(0)),
 		tools: sync.Pool{New: func() any { return &downConvertBuffers{reader: bufio.NewReaderSize(nil, 64<<10)} }},
 	}
+}
+
+// reserve takes n bytes of the conversion memory. It returns false if ctx ends first.
+func (d *downConverter) reserve(ctx context.Context, n int64) bool {
+	if d.bytes.TryAcquire(n) {
+		return true
+	}
+	d.pool.BeginWait()
+	defer d.pool.EndWait()
+	return d.bytes.Acquire(ctx, n) == nil
 }
 
 // legacyMessageFormat reports whether the response needs message format v0 or v1, and returns that magic byte.
@@ -77,18 +89,18 @@ func (f *fetchState) downConvert(ctx context.Context) {
 		}
 	}
 	f.bytes = 0
-	if room == 0 {
+	if room == 0 || ctx.Err() != nil {
 		f.dropAllRecords()
 		return
 	}
 	wait, cancel := context.WithDeadline(ctx, laterTime(f.deadline, time.Now().Add(remoteCacheWait)))
 	defer cancel()
-	if d.bytes.Acquire(wait, int64(room)) != nil {
+	if !d.reserve(wait, int64(room)) {
 		f.h.cfg.LimitHit(LimitConvertedBytes)
 		f.dropAllRecords()
 		return
 	}
-	left := &memoryReservation{d.bytes, int64(room)}
+	left := &memoryReservation{d, int64(room)}
 	defer left.release()
 	select {
 	case d.slots <- struct{}{}:
@@ -236,17 +248,15 @@ func (r *regionReader) Read(b []byte) (int, error) {
 
 // memoryReservation is one response's remaining share of the conversion memory.
 type memoryReservation struct {
-	bytes *semaphore.Weighted
-	left  int64
+	from *downConverter
+	left int64
 }
 
 // wrapInRegion wraps b in a region. Its last release returns the memory to the budget.
 func (r *memoryReservation) wrapInRegion(b []byte) disk.Region {
 	share := min(int64(len(b)), r.left)
 	r.left -= share
-	bytes := r.bytes
-	h := disk.NewHandle(disk.MemoryFile("converted", b), func(error) { bytes.Release(share) })
-	return disk.Region{Handle: h, Bytes: int64(len(b)), Resident: true}
+	return r.from.pool.Region(b, func() { r.from.bytes.Release(share) })
 }
 
-func (r *memoryReservation) release() { r.bytes.Release(r.left) }
+func (r *memoryReservation) release() { r.from.bytes.Release(r.left) }

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"errors"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -61,6 +62,8 @@ func (h *Handler) listOffsets(ctx context.Context, c call, req *kmsg.ListOffsets
 			case !versionSupportsTimestamp(req.Version, a.Timestamp):
 				p.ErrorCode = codeUnsupportedVersion
 			case code != codeNone:
+			case errors.Is(ctx.Err(), context.Canceled): // the client has left; after a timeout, local lookups still run
+				p.ErrorCode = codeRequestTimedOut
 			case req.ReplicaID != debuggingReplica && h.shouldForward(c, topic, a.Partition):
 				p.ErrorCode = codeNotLeaderOrFollower
 				to := leaders.add(topic, a.Partition, p)

@@ -1,11 +1,13 @@
 package api
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"strandline/broker/wire"
 	"strandline/internal/cluster"
 	"strandline/metadata/request"
 )
@@ -20,6 +22,14 @@ const (
 	// Each topic's ExtensionTag holds one LeaderCandidate per partition.
 	ChosenLeaderElectionType int8 = 0x53
 )
+
+// SchemasPath begins the status paths that carry a request to the schema registry. Only they can make changes.
+const SchemasPath = "/schemas?"
+
+// mayCarrySchemaRequest needs no decoding, so it is safe before the request's shape has been checked.
+func mayCarrySchemaRequest(q *wire.Request) bool {
+	return q.Key == kmsg.DescribeCluster.Int16() && bytes.Contains(q.Body, []byte(SchemasPath))
+}
 
 // LeaderCandidate is the leader requested in a ChosenLeaderElectionType, with the broker and leader epochs that the caller saw when it
 // compared the replicas' logs. It is encoded in big-endian binary form.

@@ -18,6 +18,8 @@ type apiEntry struct {
 	// needs declares the ACL permissions that the API requires.
 	needs accessRule
 	serve handlerFunc
+	// reads is true if a request changes nothing; see OnlyReads.
+	reads bool
 }
 
 // handlerFunc serves a request after the check of its version and shape. Its results are
@@ -50,12 +52,14 @@ var apiTable = []apiEntry{
 		API:   wire.Fetch,
 		needs: perItemAccessRule("Read on each topic; with a replica id, ClusterAction on the cluster instead"),
 		serve: (*Handler).fetch,
+		reads: true,
 	},
 	{
 		API:   wire.API{Key: 2, Name: "ListOffsets", Min: 1, Max: 11, AdvertisedMin: 1, Older: 1, Flexible: 6},
 		shape: "i32 i8@2- [ str [ i32 i32@4- i64 i32@-0 ] ] i32@10-",
 		needs: perItemAccessRule("Describe on each topic"),
 		serve: syncHandler((*Handler).listOffsets),
+		reads: true,
 	},
 	{
 		API:   wire.API{Key: 3, Name: "Metadata", Min: 0, Max: 13, AdvertisedMin: 0, Flexible: 9},
@@ -74,6 +78,7 @@ var apiTable = []apiEntry{
 		shape: "str@-7 [ str ( i32 ) ]@-7 [ str str?@9- i32@9- [ str@-9 uuid@10- ( i32 ) ] ]@8- i8@7-",
 		needs: perItemAccessRule("Describe on each group and topic"),
 		serve: syncHandler((*Handler).offsetFetch),
+		reads: true,
 	},
 	{
 		API:   wire.API{Key: 10, Name: "FindCoordinator", Min: 0, Max: 6, AdvertisedMin: 0, Flexible: 3},
@@ -110,12 +115,14 @@ var apiTable = []apiEntry{
 		shape: "( str ) i8@3-",
 		needs: perItemAccessRule("Describe on each group"),
 		serve: syncHandler((*Handler).describeGroups),
+		reads: true,
 	},
 	{
 		API:   wire.API{Key: 16, Name: "ListGroups", Min: 0, Max: 5, AdvertisedMin: 0, Flexible: 3},
 		shape: "( str )@4- ( str )@5-",
 		needs: perItemAccessRule("Describe on the cluster, or on each listed group"),
 		serve: syncHandler((*Handler).listGroups),
+		reads: true,
 	},
 	{
 		API:   wire.API{Key: 17, Name: "SaslHandshake", Min: 0, Max: 1, AdvertisedMin: 0, Flexible: 2},
@@ -158,6 +165,7 @@ var apiTable = []apiEntry{
 		shape: "i32@3- [ str [ i32 i32 i32 ] ]",
 		needs: perItemAccessRule("ClusterAction on the cluster, or Describe on each topic"),
 		serve: syncHandler((*Handler).offsetForLeaderEpoch),
+		reads: true,
 	},
 	{
 		API:   wire.API{Key: 24, Name: "AddPartitionsToTxn", Min: 0, Max: 5, AdvertisedMin: 0, Flexible: 3},
@@ -194,6 +202,7 @@ var apiTable = []apiEntry{
 		shape: "i8 str? i8 str? str? i8 i8",
 		needs: clusterAccessRule(access.Describe),
 		serve: syncHandler((*Handler).describeACLs),
+		reads: true,
 	},
 	{
 		API:   wire.API{Key: 30, Name: "CreateAcls", Min: 1, Max: 3, AdvertisedMin: 1, Flexible: 2},
@@ -212,6 +221,7 @@ var apiTable = []apiEntry{
 		shape: "[ i8 str ( str ) ] i8 i8@3-",
 		needs: perItemAccessRule("DescribeConfigs on each topic or group, or on the cluster for a broker"),
 		serve: syncHandler((*Handler).describeConfigs),
+		reads: true,
 	},
 	{
 		API:   wire.API{Key: 33, Name: "AlterConfigs", Min: 0, Max: 2, AdvertisedMin: 0, Flexible: 2},
@@ -230,6 +240,7 @@ var apiTable = []apiEntry{
 		shape: "[ str ( i32 ) ]",
 		needs: clusterAccessRule(access.Describe),
 		serve: syncHandler((*Handler).describeLogDirs),
+		reads: true,
 	},
 	{
 		API:   wire.API{Key: 36, Name: "SaslAuthenticate", Min: 0, Max: 2, AdvertisedMin: 0, Flexible: 2},
@@ -272,6 +283,7 @@ var apiTable = []apiEntry{
 		shape: "i32 [ str ( i32 ) ]",
 		needs: clusterAccessRule(access.Describe),
 		serve: syncHandler((*Handler).listReassignments),
+		reads: true,
 	},
 	{
 		API:   wire.API{Key: 47, Name: "OffsetDelete", Min: 0, Max: 0, AdvertisedMin: 0, Flexible: 1},
@@ -284,6 +296,7 @@ var apiTable = []apiEntry{
 		shape: "[ str i8 str? ] i8",
 		needs: clusterAccessRule(access.DescribeConfigs),
 		serve: syncHandler((*Handler).describeClientQuotas),
+		reads: true,
 	},
 	{
 		API:   wire.API{Key: 49, Name: "AlterClientQuotas", Min: 0, Max: 1, AdvertisedMin: 0, Flexible: 1},
@@ -296,6 +309,7 @@ var apiTable = []apiEntry{
 		shape: "[ str ]",
 		needs: clusterAccessRule(access.Describe),
 		serve: syncHandler((*Handler).describeCredentials),
+		reads: true,
 	},
 	{
 		API:   wire.API{Key: 51, Name: "AlterUserScramCredentials", Min: 0, Max: 0, AdvertisedMin: 0, Flexible: 0},
@@ -308,6 +322,7 @@ var apiTable = []apiEntry{
 		shape: "[ str [ i32 ] ]",
 		needs: clusterAccessRule(access.Describe),
 		serve: syncHandler((*Handler).describeQuorum),
+		reads: true,
 	},
 	{
 		API:   wire.API{Key: 57, Name: "UpdateFeatures", Min: 0, Max: 2, AdvertisedMin: 0, Flexible: 0},
@@ -320,12 +335,14 @@ var apiTable = []apiEntry{
 		shape: "i8 i8@1- i8@2-",
 		needs: perItemAccessRule("nothing; for a status request, Describe on the cluster"),
 		serve: syncHandler((*Handler).describeCluster),
+		reads: true,
 	},
 	{
 		API:   wire.API{Key: 61, Name: "DescribeProducers", Min: 0, Max: 0, AdvertisedMin: 0, Flexible: 0},
 		shape: "[ str ( i32 ) ]",
 		needs: perItemAccessRule("Read on each topic"),
 		serve: syncHandler((*Handler).describeProducers),
+		reads: true,
 	},
 	{
 		API:   wire.API{Key: 64, Name: "UnregisterBroker", Min: 0, Max: 0, AdvertisedMin: 0, Flexible: 0},
@@ -338,12 +355,14 @@ var apiTable = []apiEntry{
 		shape: "( str )",
 		needs: perItemAccessRule("Describe on each transactional id and listed topic"),
 		serve: syncHandler((*Handler).describeTransactions),
+		reads: true,
 	},
 	{
 		API:   wire.API{Key: 66, Name: "ListTransactions", Min: 0, Max: 2, AdvertisedMin: 0, Flexible: 0},
 		shape: "( str ) ( i64 ) i64@1- str?@2-",
 		needs: perItemAccessRule("Describe on each listed transactional id"),
 		serve: syncHandler((*Handler).listTransactions),
+		reads: true,
 	},
 	{
 		API:   wire.API{Key: 68, Name: "ConsumerGroupHeartbeat", Min: 0, Max: 1, AdvertisedMin: 0, Flexible: 0},
@@ -356,18 +375,21 @@ var apiTable = []apiEntry{
 		shape: "( str ) i8",
 		needs: perItemAccessRule("Describe on each group and its assigned topics"),
 		serve: syncHandler((*Handler).consumerGroupDescribe),
+		reads: true,
 	},
 	{
 		API:   wire.API{Key: 74, Name: "ListConfigResources", Min: 0, Max: 1, AdvertisedMin: 0, Flexible: 0},
 		shape: "( i8 )@1-",
 		needs: clusterAccessRule(access.DescribeConfigs),
 		serve: syncHandler((*Handler).listConfigResources),
+		reads: true,
 	},
 	{
 		API:   wire.API{Key: 75, Name: "DescribeTopicPartitions", Min: 0, Max: 0, AdvertisedMin: 0, Flexible: 0},
 		shape: "[ str ] i32 { str i32 }",
 		needs: perItemAccessRule("Describe on each topic"),
 		serve: syncHandler((*Handler).describeTopicPartitions),
+		reads: true,
 	},
 	{
 		API:   wire.API{Key: 76, Name: "ShareGroupHeartbeat", Min: 1, Max: 1, AdvertisedMin: 1, Flexible: 0},
@@ -380,6 +402,7 @@ var apiTable = []apiEntry{
 		shape: "( str ) i8",
 		needs: perItemAccessRule("Describe on each group and its assigned topics"),
 		serve: syncHandler((*Handler).shareGroupDescribe),
+		reads: true,
 	},
 	{
 		API:   wire.API{Key: 78, Name: "ShareFetch", Min: 1, Max: 2, AdvertisedMin: 1, Flexible: 0},
@@ -418,12 +441,14 @@ var apiTable = []apiEntry{
 		shape: "( str ) i8 i8@1-",
 		needs: perItemAccessRule("Describe on each group and its topics"),
 		serve: syncHandler((*Handler).streamsGroupDescribe),
+		reads: true,
 	},
 	{
 		API:   wire.API{Key: 90, Name: "DescribeShareGroupOffsets", Min: 0, Max: 1, AdvertisedMin: 0, Flexible: 0},
 		shape: "[ str [ str ( i32 ) ] ]",
 		needs: perItemAccessRule("Describe on each group and topic"),
 		serve: syncHandler((*Handler).describeShareGroupOffsets),
+		reads: true,
 	},
 	{
 		API:   wire.API{Key: 91, Name: "AlterShareGroupOffsets", Min: 0, Max: 0, AdvertisedMin: 0, Flexible: 0},
@@ -462,6 +487,10 @@ func Lookup(key int16) (*wire.API, bool) {
 	}
 	return &apisByKey[key].API, true
 }
+
+// OnlyReads reports whether a request of a served API does nothing but make a response. It may then be
+// cancelled or skipped once its client has left. Metadata does not count, since it can create topics.
+func OnlyReads(q *wire.Request) bool { return apisByKey[q.Key].reads && !mayCarrySchemaRequest(q) }
 
 // Serve handles a request. It writes a response to out, returns a deferred one, or does
 // neither if none is expected. An error closes the connection.

@@ -31,6 +31,7 @@ const (
 
 var serverCloseReasons = []string{
 	reasonIdle, reasonMaxConnections, reasonHungDisk, reasonLoginFailed, reasonLoginTimeout, reasonEvictedBeforeLogin, reasonSessionExpired, reasonUserDeleted,
+	reasonFrozen,
 }
 
 // conn is one accepted connection. The reading goroutine owns its fields, unless a
@@ -52,6 +53,13 @@ type conn struct {
 	queue         responseQueue
 	login         *login        // nil on a listener without SASL
 	paused        time.Duration // how long quotas have delayed the current request
+
+	input *input // reads stream
+	// responseCtx is quotaCtx for work that only makes a response. stopResponding ends it once the client has left (S5).
+	responseCtx    context.Context
+	stopResponding context.CancelFunc
+	// pooledSend is set while a send holds shared memory. Any goroutine may load it.
+	pooledSend atomic.Pointer[pooledSend]
 
 	// activity increases whenever the socket receives or sends bytes. executing counts
 	// the requests in progress.
@@ -92,7 +100,7 @@ type activityReader struct{ c *conn }
 
 func (s activityReader) Read(b []byte) (int, error) {
 	defer s.c.info.Quota.MeasureTransfer(len(b)).End()
-	n, err := s.c.stream.Read(b)
+	n, err := s.c.input.Read(b)
 	if n > 0 {
 		s.c.activity.Add(1)
 		if !s.c.receivedBytes && keystore.LooksLikeTLS(b[:n]) {
@@ -116,13 +124,15 @@ func (c *conn) serve() {
 	c.out = c.sender.NewOut()
 	c.info.Quota = c.server.cfg.Quotas.Open(c.pause)
 	c.quotaCtx = quota.NewContext(c.ctx, c.info.Quota)
+	c.responseCtx, c.stopResponding = context.WithCancel(c.quotaCtx)
+	c.input = newInput(c.stream, c.stopResponding)
 	if err == nil {
 		err = c.readLoop()
 	}
 	if err == nil || isDeadlineError(err) {
 		// The client closed its side or the server is stopping. Answer the requests in flight first, but do not wait for a
 		// long-polling fetch whose client has probably gone.
-		if c.flush() == nil && (c.isDraining() || !c.queue.hasFetch()) {
+		if c.flush() == nil && (c.isDraining() || c.clientLeft() || !c.queue.hasFetch()) {
 			_ = c.queue.wait(c.ctx, (*responseQueue).mayStartExclusive)
 		}
 		err = nil
@@ -132,6 +142,7 @@ func (c *conn) serve() {
 	c.cancel()
 	_ = c.stream.Close()
 	c.queue.close()
+	c.input.awaitBackgroundRead()
 	c.info.Quota.Close()
 	c.out.Free()
 	c.reader.Close()
@@ -187,6 +198,9 @@ func (c *conn) handle(frame []byte) error {
 	if err := c.awaitRequestMayStart(q); err != nil {
 		return err
 	}
+	if c.clientLeft() && api.OnlyReads(q) {
+		return nil
+	}
 	if err := c.awaitQuotas(q); err != nil {
 		return err
 	}
@@ -229,8 +243,17 @@ func (c *conn) callHandler(q *wire.Request, out *wire.Out) (api.DeferredResponse
 	c.executing.Add(1)
 	defer c.executing.Add(-1)
 	defer c.info.Quota.End()
-	return c.server.cfg.Handler.Serve(c.quotaCtx, &c.info, q, out)
+	// A fetch needs no watch: it waits in the writing goroutine, while this one reads on.
+	if !api.OnlyReads(q) || isFetch(q.Key) {
+		return c.server.cfg.Handler.Serve(c.quotaCtx, &c.info, q, out)
+	}
+	stop := c.input.watch()
+	defer stop()
+	return c.server.cfg.Handler.Serve(c.responseCtx, &c.info, q, out)
 }
+
+// clientLeft reports whether the connection stays open only for the changes that its client sent before it left.
+func (c *conn) clientLeft() bool { return c.responseCtx.Err() != nil && c.ctx.Err() == nil }
 
 // awaitRequestMayStart waits until the pipelining rules (S2) and the limits on requests in flight (S4) allow q to start.
 func (c *conn) awaitRequestMayStart(q *wire.Request) error {
@@ -250,6 +273,10 @@ func (c *conn) awaitRequestMayStart(q *wire.Request) error {
 			return err
 		}
 	}
+	if c.queue.hasFetch() {
+		stop := c.input.watch()
+		defer stop()
+	}
 	return c.queue.wait(c.ctx, wait)
 }
 
@@ -266,6 +293,20 @@ func (c *conn) flush() error {
 		return nil
 	}
 	return c.send(c.out)
+}
+
+// send writes responses, and charges the CPU time to the client's quota.
+func (c *conn) send(out *wire.Out) error {
+	if c.clientLeft() {
+		out.Discard() // a response that was cut short must not pass for a whole one
+		return nil
+	}
+	if pools := out.Pools(); len(pools) > 0 {
+		c.pooledSend.Store(&pooledSend{conn: c, pools: pools, bytes: out.Bytes()})
+		defer c.pooledSend.Store(nil)
+	}
+	defer c.info.Quota.MeasureTransfer(out.Bytes()).End()
+	return c.sender.Send(out)
 }
 
 // writeLoop is the connection's writing goroutine. It completes and writes queued responses.
@@ -304,12 +345,27 @@ func (c *conn) complete(e queuedResponse, out *wire.Out) error {
 	if e.deferred != nil {
 		c.executing.Add(1)
 		defer c.executing.Add(-1)
-		if err := e.deferred.Complete(c.ctx, out); err != nil {
+		if err := c.completeDeferred(e, out); err != nil {
 			return err
 		}
 	}
 	c.server.cfg.Metrics.observe(e.key, time.Since(e.started))
 	return nil
+}
+
+func (c *conn) completeDeferred(e queuedResponse, out *wire.Out) error {
+	if !isFetch(e.key) {
+		return e.deferred.Complete(c.ctx, out)
+	}
+	if c.clientLeft() {
+		e.deferred.Abandon()
+		return nil
+	}
+	err := e.deferred.Complete(c.responseCtx, out)
+	if c.clientLeft() {
+		return nil // an error would close the connection before the later changes have run
+	}
+	return err
 }
 
 // fail ends the connection from the writing goroutine.

@@ -12,7 +12,8 @@
 // Each listener has a goroutine that accepts. Each connection has a reader, which also
 // writes immediate responses while the queue is empty. The first response that has to wait
 // starts the connection's writer. One reaper closes idle and stalled connections.
-// Server.spawn starts all of them, and Close waits for them.
+// Server.spawn starts all of them, and Close waits for them. During a slow request, a timer reads
+// on in the reader's place to see whether the client leaves.
 //
 // # Order
 //
@@ -24,6 +25,14 @@
 //	    the queue is empty, and otherwise the writer.
 //	S4  Requests and bytes in flight are limited per connection. At the limit
 //	    the reader pauses, so the client's sends block.
+//
+// # Clients that leave or freeze
+//
+//	S5  If the stream ends during a fetch or a slow request that only reads (api.OnlyReads),
+//	    that request is cancelled. Later ones of its kind are skipped, and no more responses
+//	    are sent. The changes that follow it in the stream still run, in order.
+//	S6  A connection is closed if its client has taken no bytes for ten seconds, and its
+//	    response holds memory of a disk.MemoryPool that is short.
 //
 // # Limits
 //

@@ -19,6 +19,8 @@ type queuedResponse struct {
 	deferred api.DeferredResponse
 }
 
+func isFetch(key int16) bool { return key == wire.KeyFetch || key == wire.KeyShareFetch }
+
 func (e queuedResponse) drop() {
 	if e.deferred != nil {
 		e.deferred.Abandon()
@@ -59,7 +61,7 @@ func (q *responseQueue) add(e queuedResponse) (startWriter bool) {
 	q.mu.Lock()
 	q.entries = append(q.entries, e)
 	q.bytes += e.bytes
-	if e.key == wire.KeyFetch || e.key == wire.KeyShareFetch {
+	if isFetch(e.key) {
 		q.fetches++
 	}
 	startWriter = !q.running
@@ -113,7 +115,7 @@ func (q *responseQueue) removeHeadLocked() {
 	q.entries[n] = queuedResponse{}
 	q.entries = q.entries[:n]
 	q.bytes -= e.bytes
-	if e.key == wire.KeyFetch || e.key == wire.KeyShareFetch {
+	if isFetch(e.key) {
 		q.fetches--
 	}
 }

@@ -37,12 +37,6 @@ func (c *conn) awaitQuotas(q *wire.Request) error {
 	})
 }
 
-// send writes responses, and charges the CPU time to the client's quota.
-func (c *conn) send(out *wire.Out) error {
-	defer c.info.Quota.MeasureTransfer(out.Bytes()).End()
-	return c.sender.Send(out)
-}
-
 // pause is the connection's quota.PauseFunc. It first sends the finished responses, which
 // tell the client its delay.
 func (c *conn) pause(d time.Duration, wake <-chan struct{}) error {

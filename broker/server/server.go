@@ -211,18 +211,23 @@ func (s *Server) isClosed() bool {
 // idle.
 const idleChecksBeforeClose = 8
 
-// closeIdleLoop closes connections that had no activity for IdleMax.
+// closeIdleLoop closes connections that had no activity for IdleMax, and those that hold what others need.
 func (s *Server) closeIdleLoop() {
 	t := time.NewTicker(max(s.cfg.IdleMax/idleChecksBeforeClose, time.Millisecond))
 	defer t.Stop()
 	share := time.NewTicker(descriptorCheckInterval)
 	defer share.Stop()
+	frozen := time.NewTicker(frozenCheckInterval)
+	defer frozen.Stop()
 	for {
 		select {
 		case <-s.draining:
 			return
 		case <-share.C:
 			s.enforceDescriptorLimit()
+			continue
+		case <-frozen.C:
+			s.closeFrozenConns()
 			continue
 		case <-t.C:
 		}

@@ -3,6 +3,7 @@ package wire
 import (
 	"encoding/binary"
 	"fmt"
+	"slices"
 	"sync"
 
 	"strandline/internal/disk"
@@ -50,6 +51,15 @@ type placedRegion struct {
 	tier   Tier
 }
 
+// release releases the region, unless that has happened. A Sender calls it as soon as the region is sent,
+// so that a slow client holds only what it has yet to get.
+func (p *placedRegion) release() {
+	if p.region.Handle != nil {
+		p.region.Release()
+	}
+	*p = placedRegion{}
+}
+
 var outPool = sync.Pool{New: func() any { return &Out{frame: -1} }}
 
 // NewOut returns an empty Out for responses of this connection.
@@ -64,7 +74,7 @@ const pooledOutBufferBytesMax = 64 << 10
 
 // Free releases unsent regions and returns the Out to its pool.
 func (o *Out) Free() {
-	o.reset()
+	o.Discard()
 	if cap(o.Buf) > pooledOutBufferBytesMax {
 		o.Buf = nil
 	}
@@ -72,11 +82,10 @@ func (o *Out) Free() {
 	outPool.Put(o)
 }
 
-// reset empties the Out and releases its regions (W1).
-func (o *Out) reset() {
+// Discard empties the Out and releases its regions (W1).
+func (o *Out) Discard() {
 	for i := range o.regions {
-		o.regions[i].region.Release()
-		o.regions[i] = placedRegion{}
+		o.regions[i].release()
 	}
 	o.regions = o.regions[:0]
 	o.Buf = o.Buf[:0]
@@ -116,8 +125,7 @@ func (o *Out) Mark() Mark { return Mark{len(o.Buf), len(o.regions), o.regionByte
 // Rollback drops what came after the mark and releases its regions.
 func (o *Out) Rollback(m Mark) {
 	for i := m.regions; i < len(o.regions); i++ {
-		o.regions[i].region.Release()
-		o.regions[i] = placedRegion{}
+		o.regions[i].release()
 	}
 	o.regions = o.regions[:m.regions]
 	o.Buf = o.Buf[:m.buf]
@@ -129,6 +137,17 @@ func (o *Out) Bytes() int { return len(o.Buf) + o.regionBytes }
 
 // HasRegions reports whether files are still to be read for this Out.
 func (o *Out) HasRegions() bool { return len(o.regions) > 0 }
+
+// Pools returns the pools whose memory the regions hold.
+func (o *Out) Pools() []*disk.MemoryPool {
+	var pools []*disk.MemoryPool
+	for i := range o.regions {
+		if p := o.regions[i].region.Pool(); p != nil && !slices.Contains(pools, p) {
+			pools = append(pools, p)
+		}
+	}
+	return pools
+}
 
 // AddRegion appends a file region to the response and takes ownership of r. A small region is copied into Buf immediately; a
 // larger region is sent from its file later. If the copy fails, AddRegion releases r and leaves Buf unchanged.

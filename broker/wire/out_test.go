@@ -274,12 +274,37 @@ func TestWhatWasJustWrittenIsResident(t *testing.T) {
 	file := newSharedFile(t, disk.OS(), folder(t, disk.OS())+"/f", 1<<20)
 	r := file.region(1, 1<<20-1)
 	require.True(t, inPageCache(r, 0, 1<<20-1))
-	fd, _ := r.Handle.File().Fd()
-	require.True(t, readableWithoutBlocking(int(fd), 5))
-	require.False(t, readableWithoutBlocking(int(fd), 2<<20))
 	require.False(t, inPageCache(r, 0, 2<<20), "not past the file's end")
 	r.Release()
 	file.done(t)
+}
+
+// TestSentRegionsAreReleasedAtOnce (W1): a client that stops reading holds only what it has yet to get.
+func TestSentRegionsAreReleasedAtOnce(t *testing.T) {
+	for _, copied := range []bool{false, true} {
+		server, client := tcpPair(t)
+		require.NoError(t, server.SetWriteBuffer(64<<10))
+		sender, _ := newSender(server)
+		if copied {
+			sender.raw = nil
+		}
+		var pool disk.MemoryPool
+		released := make(chan int, 2)
+		o := sender.NewOut()
+		o.Begin(1, false)
+		for i, n := range []int{SendfileBytesMin, 16 << 20} {
+			require.NoError(t, o.AddRegion(pool.Region(make([]byte, n), func() { released <- i }), RemoteTier))
+		}
+		o.End()
+		require.Equal(t, []*disk.MemoryPool{&pool}, o.Pools())
+		sent := make(chan error)
+		go func() { sent <- sender.Send(o) }()
+		require.Equal(t, 0, <-released)
+		require.Empty(t, released)
+		require.NoError(t, client.Close())
+		require.Error(t, <-sent)
+		require.Equal(t, 1, <-released)
+	}
 }
 
 func BenchmarkRegion(b *testing.B) {

@@ -81,7 +81,7 @@ func (s *Sender) AlwaysCork() { s.corkOne = true }
 // Send writes everything in o and empties it. After an error the connection is
 // of no more use (W2). The regions are released either way (W1).
 func (s *Sender) Send(o *Out) error {
-	defer o.reset()
+	defer o.Discard()
 	if o.frame >= 0 {
 		return errors.New("wire: a frame is not complete")
 	}
@@ -160,6 +160,7 @@ func (s *Sender) copyAll(o *Out) error {
 			return err
 		}
 		s.stats.add(p.tier, CopyPath, p.region.Bytes)
+		p.release()
 	}
 	if err := add(int64(len(o.Buf)-from), fromBuf); err != nil {
 		return err
@@ -184,4 +185,9 @@ func (s *Sender) readRegion(r disk.Region, b []byte, off int64) error {
 	// reader.
 	r.Handle.Fail(err)
 	return err
+}
+
+// inPageCache reports whether n bytes of the region, from off on, can be read without the disk.
+func inPageCache(r disk.Region, off, n int64) bool {
+	return disk.InPageCache(r.Handle.File(), r.Position+off, n)
 }

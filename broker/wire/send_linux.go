@@ -3,7 +3,6 @@ package wire
 import (
 	"errors"
 	"os"
-	"sync/atomic"
 
 	"golang.org/x/sys/unix"
 
@@ -27,6 +26,7 @@ func (s *Sender) sendUntilBlocked(fd uintptr) bool {
 		if !s.sendRegion(int(fd), p) {
 			return s.err != nil
 		}
+		p.release()
 		s.next++
 		s.sentRegion, s.checked = 0, 0
 	}
@@ -156,33 +156,4 @@ func (s *Sender) sendRegionBytes(fd int, data []byte, tier Tier) bool {
 		}
 	}
 	return true
-}
-
-// noCachestat is set once the kernel has said that it has no cachestat(2).
-var noCachestat atomic.Bool
-
-// inPageCache reports whether n bytes of the region, from off on, lie in the page cache. It
-// returns false if neither cachestat nor preadv2 can tell.
-func inPageCache(r disk.Region, off, n int64) bool {
-	fd, ok := r.Handle.File().Fd()
-	if !ok {
-		return true
-	}
-	from := r.Position + off
-	if !noCachestat.Load() {
-		page := int64(os.Getpagesize())
-		var stat unix.Cachestat_t
-		span := unix.CachestatRange{Off: uint64(from), Len: uint64(n)}
-		if err := unix.Cachestat(uint(fd), &span, &stat, 0); err == nil {
-			return stat.Cache == uint64((from+n-1)/page-from/page+1)
-		}
-		noCachestat.Store(true)
-	}
-	return readableWithoutBlocking(int(fd), from) && readableWithoutBlocking(int(fd), from+n-1)
-}
-
-func readableWithoutBlocking(fd int, position int64) bool {
-	var b [1]byte
-	n, err := unix.Preadv2(fd, [][]byte{b[:]}, position, unix.RWF_NOWAIT)
-	return err == nil && n == 1
 }

@@ -115,7 +115,7 @@ var table = map[string][]string{
 	"tiering/upload":        {"tiering/objstore", "tiering/segmentobject"},
 	"tiering/billing":       {"broker/bucket/traffic", "metadata/image"},
 	"tiering/bundlestore":   {"broker/bucket/bundle", "tiering/manifest", "tiering/objstore"},
-	"tiering/rangecache":    {"internal/disk"},
+	"tiering/rangecache":    {"internal/ratelimit", "internal/disk"},
 	"tiering/remotelog":     archive,
 	"tiering/archive":       append([]string{"internal/ratelimit", "tiering/upload"}, archive...),
 	"tiering/compaction":    append([]string{"tiering/upload", "internal/background", "broker/storage/keyindex"}, archive...),

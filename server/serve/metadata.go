@@ -52,8 +52,10 @@ func (n *Node) openDirectories(context.Context) (err error) {
 		return &ExitError{Code: ExitDirectory, Err: err}
 	}
 	n.onClose("log directories", func(context.Context) error { return n.dirs.Close() })
+	// The cache may be another volume below a watched directory. The broker keeps serving if that volume hangs.
+	unwatched := n.disks.FS
 	n.cache, err = rangecache.Open(rangecache.Config{
-		FS: n.descriptors.GuardFS(n.cfg.FS), Dir: b.Cache.Dir, Logger: n.cfg.Logger,
+		FS: n.descriptors.GuardFS(unwatched), Dir: b.Cache.Dir, Logger: n.cfg.Logger,
 		LimitBytes: b.Cache.LimitBytes, MemoryLimitBytes: b.Cache.MemoryBytes,
 		// Prefetching may use three quarters of the concurrent GETs; the rest is kept for waiting Fetch requests.
 		PrefetchLimit: max(1, int(b.TierReaders)*3/4),
@@ -64,7 +66,7 @@ func (n *Node) openDirectories(context.Context) (err error) {
 	if err != nil {
 		return &ExitError{Code: ExitDirectory, Err: fmt.Errorf("remote.cache.dir: %w", err)}
 	}
-	n.scratch = rangecache.Scratch{FS: n.cfg.FS, Dir: b.Cache.Dir, ReservedBytes: b.DiskReservedBytes}
+	n.scratch = rangecache.Scratch{FS: unwatched, Dir: b.Cache.Dir, ReservedBytes: b.DiskReservedBytes}
 	n.onClose("remote cache", func(context.Context) error { return n.cache.Close() })
 	n.registry.MustRegister(n.cache.Collectors()...)
 	return nil

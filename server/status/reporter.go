@@ -112,3 +112,12 @@ type BrokerParts struct {
 	CoordinatorsReady ReadinessCheck
 	LeadershipReady   ReadinessCheck // nil for a lone broker
 }
+
+// DiskUsage reports the space of one of the broker's directories. The cache answers for its own,
+// because it does not wait for a disk that hangs.
+func (r *Reporter) DiskUsage(dir string) (disk.Usage, error) {
+	if dir == r.Broker.Cache.Dir && r.Serving() {
+		return r.Parts.Cache.DiskUsage()
+	}
+	return r.Disks.Usage(dir)
+}

@@ -137,6 +137,5 @@ func (c *Cache) openMemory(e *entry) disk.Region {
 	e.served = true
 	e.setUnread(false)
 	c.mu.Unlock()
-	file := disk.MemoryFile("a remote range", e.buffer[:e.key.Bytes])
-	return disk.Region{Handle: disk.NewHandle(file, func(error) { c.unpin(e) }), Bytes: e.key.Bytes, Resident: true}
+	return c.memoryPool.Region(e.buffer[:e.key.Bytes], func() { c.unpin(e) })
 }

@@ -14,10 +14,11 @@ const concurrentBypassReadsMax = 2
 // Region for each key. It serves a batch or an index that the cache has no room for.
 // It waits while the Regions of concurrentBypassReadsMax calls are in use.
 func (c *Cache) Bypass(ctx context.Context, keys []Key, src Source) ([]disk.Region, error) {
-	select {
-	case c.bypassSlots <- struct{}{}:
-	case <-ctx.Done():
-		return nil, ctx.Err()
+	if err := src.Prepare(ctx, keys[len(keys)-1].End()); err != nil {
+		return nil, err
+	}
+	if err := c.takeBypassSlot(ctx); err != nil {
+		return nil, err
 	}
 	c.counts.bypasses.Add(1)
 	regions, err := c.readUncached(ctx, keys, src)
@@ -25,6 +26,22 @@ func (c *Cache) Bypass(ctx context.Context, keys []Key, src Source) ([]disk.Regi
 		<-c.bypassSlots
 	}
 	return regions, err
+}
+
+func (c *Cache) takeBypassSlot(ctx context.Context) error {
+	select {
+	case c.bypassSlots <- struct{}{}:
+		return nil
+	default:
+	}
+	c.bypassPool.BeginWait()
+	defer c.bypassPool.EndWait()
+	select {
+	case c.bypassSlots <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 func (c *Cache) readUncached(ctx context.Context, keys []Key, src Source) ([]disk.Region, error) {
@@ -43,11 +60,7 @@ func (c *Cache) readUncached(ctx context.Context, keys []Key, src Source) ([]dis
 	regions := make([]disk.Region, len(keys))
 	used := newCountdown(len(keys), func() { <-c.bypassSlots })
 	for i, d := range data {
-		regions[i] = disk.Region{
-			Handle:   disk.NewHandle(disk.MemoryFile(keys[i].String(), d), func(error) { used.done() }),
-			Bytes:    int64(len(d)),
-			Resident: true,
-		}
+		regions[i] = c.bypassPool.Region(d, used.done)
 	}
 	return regions, nil
 }

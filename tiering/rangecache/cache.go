@@ -35,6 +35,9 @@ const MinLimitBytes = 256 << 10
 // Source downloads ranges of one object. Its methods may be called from several
 // goroutines, after the Acquire that it was passed to has returned.
 type Source interface {
+	// Prepare loads what Check needs for a read that ends at a position. It may use the cache, so it
+	// is called before that read takes a slot or memory.
+	Prepare(ctx context.Context, end int64) error
 	// Open starts one read of the object's bytes from position on.
 	Open(ctx context.Context, position, bytes int64) (io.ReadCloser, error)
 	// Check validates the downloaded bytes of one range. It must not retain data.
@@ -97,7 +100,11 @@ type Cache struct {
 	prefetchSlots chan struct{} // semaphore for running prefetches
 	bypassSlots   chan struct{} // semaphore for reads that bypass the cache
 	noRoomSlots   chan struct{} // semaphore for downloads while both levels are full
+	writeSlots    chan struct{} // semaphore for writes of files
 	counts        counters
+	disk          diskGuard
+	// The pools tell the holders of Regions when other readers lack memory or a bypass slot.
+	memoryPool, bypassPool disk.MemoryPool
 
 	mu     sync.Mutex
 	closed bool
@@ -128,6 +135,10 @@ func Open(cfg Config) (*Cache, error) {
 		prefetchSlots: make(chan struct{}, cfg.PrefetchLimit),
 		bypassSlots:   make(chan struct{}, concurrentBypassReadsMax),
 		noRoomSlots:   make(chan struct{}, downloadsWithoutRoomMax),
+		writeSlots:    make(chan struct{}, concurrentWritesMax),
+		disk:          diskGuard{logger: cfg.Logger.With("dir", cfg.Dir)},
+		memoryPool:    disk.MemoryPool{Name: "remote.cache.memory.bytes"},
+		bypassPool:    disk.MemoryPool{Name: "remote batches that the cache cannot hold"},
 		pending:       make(map[Key]*pendingRange),
 		history:       newHistory(cfg.LimitBytes),
 	}
@@ -169,6 +180,7 @@ func (c *Cache) MemoryLimitBytes() int64 { return c.cfg.MemoryLimitBytes }
 // reserve. The owner calls it every few seconds.
 func (c *Cache) Trim() {
 	c.freeIdleMemory()
+	c.deletePostponedFiles()
 	c.restoreDiskReserve()
 }
 

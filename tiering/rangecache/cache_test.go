@@ -38,6 +38,7 @@ type object struct {
 	opens   atomic.Int64
 	opened  func(position, bytes int64) error     // before each open; may be nil
 	body    func(position int64, b []byte) []byte // changes what is served; may be nil
+	prepare func(context.Context) error           // may be nil
 	retries bool
 }
 
@@ -64,6 +65,13 @@ var pattern = func() []byte {
 func content(id cluster.SegmentID, position, n int64) []byte {
 	at := (position + int64(id[0])*77) % patternBytes
 	return bytes.Clone(pattern[at : at+n])
+}
+
+func (o *object) Prepare(ctx context.Context, _ int64) error {
+	if o.prepare == nil {
+		return nil
+	}
+	return o.prepare(ctx)
 }
 
 func (o *object) Open(ctx context.Context, position, n int64) (io.ReadCloser, error) {

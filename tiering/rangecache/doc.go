@@ -33,14 +33,18 @@
 //   - C9 Ranges that were read are evicted before unread ones, so that read-ahead is not
 //     wasted.
 //   - C10 The ranges in memory, those being downloaded included, never take more than
-//     MemoryLimitBytes. Only Bypass takes other memory. Trim frees idle ranges.
+//     MemoryLimitBytes. Only Bypass and up to four writes of files take other memory. Trim frees idle ranges.
 //   - C11 A download takes memory for one range at a time, and only while its Source
 //     delivers. So a download that waits for memory never holds any.
 //   - C12 While the disk takes files, readers cannot hold all the memory. They get files instead, so clients
-//     that take no responses stop no download.
+//     that take no responses stop no download. Otherwise the Regions' disk.MemoryPool reports the shortage,
+//     and the server disconnects such clients.
+//   - C13 After Open, no call to the disk is waited for longer than three seconds. While a call is late, the disk
+//     gets no others: writes count as refused, and ranges in files are downloaded again.
 //
 // Goroutines: one per download, queued or running, and one per file that is being written
 // or verified. Close cancels them and waits.
+// Each call to the disk has one too, and Close does not wait for a late one.
 //
 // Lock order: one mutex, never held over I/O.
 //

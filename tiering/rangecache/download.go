@@ -72,6 +72,11 @@ func (c *Cache) planDownloadLocked(keys []Key) []*pendingRange {
 func (c *Cache) downloadWithRetries(run []*pendingRange, src Source) {
 	ctx, cancel := context.WithTimeout(c.ctx, c.cfg.FillTimeout)
 	defer cancel()
+	if err := src.Prepare(ctx, run[len(run)-1].key.End()); err != nil {
+		c.counts.fillErrors.Add(1)
+		c.fail(run, err)
+		return
+	}
 	if c.hasNoRoom(run[0]) {
 		// Most of these ranges would be dropped unread, and asked for again at once. So only a few
 		// are requested at a time, and only those that a reader still waits for.
@@ -126,8 +131,7 @@ func (c *Cache) hasWaiters(run []*pendingRange) bool {
 
 // downloadOnce reads ranges with one call to the source and returns how many it completed.
 func (c *Cache) downloadOnce(ctx context.Context, run []*pendingRange, src Source) (n int, err error) {
-	// The source is opened before any memory is taken (C11). Open may wait for its turn at the store, and
-	// may itself need memory for the object's index.
+	// The source is opened before any memory is taken (C11), because Open may wait for its turn at the store.
 	start, end := run[0].key.Position, run[len(run)-1].key.End()
 	body, err := src.Open(ctx, start, end-start)
 	if err != nil {
@@ -177,6 +181,9 @@ func (c *Cache) place(p *pendingRange, buffer []byte) {
 			c.files.add(file)
 			c.completeLocked(p, file)
 			return
+		}
+		if c.memory.pinnedBytes > c.cfg.MemoryLimitBytes-c.ReadAheadLimitBytes() {
+			c.memoryPool.NoteShortage() // unsent responses hold more than their share
 		}
 	}
 	e := c.keepInMemoryLocked(p.key, buffer)

@@ -5,18 +5,20 @@ import (
 	"fmt"
 	"hash/crc32"
 	"os"
+	"sync"
 	"time"
 
 	"strandline/internal/disk"
 )
 
-// assumedPageCacheBytes is how many of the most recently written bytes are assumed
-// to be in the page cache.
-const assumedPageCacheBytes = 256 << 20
-
 // On a full disk, fullDiskEvictionFactor times a range's size is evicted, so that the next
 // ranges find room too.
 const fullDiskEvictionFactor = 4
+
+// concurrentWritesMax bounds the writes of files, and so the copies of ranges that a hanging disk can hold.
+const concurrentWritesMax = 4
+
+var writeBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // errCachedFileDamaged means that a file from an earlier run was damaged and has been
 // removed.
@@ -28,12 +30,54 @@ type fileLevel struct {
 	serial uint64
 	// unwrittenBytes is the part of charged that is not yet on the disk.
 	unwrittenBytes int64
-	// writtenBytes sums the ranges written since the start.
-	writtenBytes int64
+	// postponed lists the files to delete once the disk no longer hangs.
+	postponed []*entry
 }
 
 // writeFile stores a range in a new file. It never waits for space. The caller must add the entry to the level.
+// A late write counts as refused. It works on a copy of data, so it holds none of the cache's memory (C13).
 func (c *Cache) writeFile(k Key, data []byte) (*entry, error) {
+	if !c.takeWriteSlot() {
+		c.counts.storageErrors.Add(1)
+		return nil, errDiskHangs
+	}
+	copied := writeBuffers.Get().(*[]byte)
+	*copied = append((*copied)[:0], data...)
+	release := func() {
+		writeBuffers.Put(copied)
+		<-c.writeSlots
+	}
+	var e *entry
+	write := func() (err error) {
+		defer release()
+		e, err = c.reserveAndWriteFile(k, *copied)
+		return err
+	}
+	err := c.disk.run(write, func() { c.deleteFile(e) })
+	switch {
+	case err == nil:
+		return e, nil
+	case errors.Is(err, errDiskHangs):
+		release()
+	case errors.Is(err, errDiskLate):
+		c.counts.storageErrors.Add(1)
+	}
+	return nil, err
+}
+
+func (c *Cache) takeWriteSlot() bool {
+	if c.disk.hangs() {
+		return false
+	}
+	select {
+	case c.writeSlots <- struct{}{}:
+		return true
+	case <-time.After(diskTimeout):
+		return false
+	}
+}
+
+func (c *Cache) reserveAndWriteFile(k Key, data []byte) (*entry, error) {
 	e := &entry{key: k, size: diskUsageOfRange(k.Bytes)}
 	if !c.reserveFileSpace(e) {
 		c.counts.full.Add(1)
@@ -51,8 +95,6 @@ func (c *Cache) writeFile(k Key, data []byte) (*entry, error) {
 		c.counts.storageErrors.Add(1)
 		return nil, err
 	}
-	c.files.writtenBytes += k.Bytes
-	e.writtenAt = c.files.writtenBytes
 	c.counts.writtenBytes.Add(k.Bytes)
 	return e, nil
 }
@@ -86,7 +128,7 @@ func (c *Cache) reserveFileSpace(e *entry) bool {
 			return false
 		}
 	}
-	for {
+	for !c.disk.hangs() { // on a hanging disk, evictions free nothing
 		c.mu.Lock()
 		excess := c.files.charged + e.size - c.cfg.LimitBytes
 		if excess <= 0 {
@@ -102,6 +144,7 @@ func (c *Cache) reserveFileSpace(e *entry) bool {
 			return false
 		}
 	}
+	return false
 }
 
 // bytesBelowDiskReserve returns by how much a new file of a size would cut into the disk's reserve (C8). If
@@ -110,7 +153,7 @@ func (c *Cache) bytesBelowDiskReserve(size int64) int64 {
 	if c.cfg.ReservedBytes <= 0 {
 		return 0
 	}
-	usage, err := c.cfg.FS.Usage(c.cfg.Dir)
+	usage, err := c.DiskUsage()
 	if err != nil {
 		return 0
 	}
@@ -129,6 +172,19 @@ func inodesBelowReserve(u disk.Usage) int64 {
 		return 0
 	}
 	return int64(reserve - u.FreeInodes)
+}
+
+// DiskUsage reports the space of the cache's disk. It fails if that disk hangs.
+func (c *Cache) DiskUsage() (disk.Usage, error) {
+	var usage disk.Usage
+	measure := func() (err error) {
+		usage, err = c.cfg.FS.Usage(c.cfg.Dir)
+		return err
+	}
+	if err := c.disk.run(measure, nil); err != nil {
+		return disk.Usage{}, err
+	}
+	return usage, nil
 }
 
 // restoreDiskReserve evicts files once other users of the disk have taken its free space.
@@ -199,14 +255,34 @@ func (c *Cache) discardFile(e *entry) {
 // deleteFile deletes the file of a removed entry, and releases its space. If the deletion
 // fails, the space still counts toward the limit.
 func (c *Cache) deleteFile(e *entry) {
+	err := c.disk.run(func() error { return c.removeAndUncharge(e) }, nil)
+	if errors.Is(err, errDiskHangs) {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.files.postponed = append(c.files.postponed, e)
+	}
+}
+
+func (c *Cache) removeAndUncharge(e *entry) error {
 	if err := c.cfg.FS.Remove(c.filePath(e)); err != nil && !errors.Is(err, os.ErrNotExist) {
 		c.counts.storageErrors.Add(1)
 		c.cfg.Logger.Error("cannot remove a cached range; its space stays taken", "file", c.filePath(e), "error", err)
-		return
+		return err
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.files.charged -= e.size
+	return nil
+}
+
+func (c *Cache) deletePostponedFiles() {
+	c.mu.Lock()
+	postponed := c.files.postponed
+	c.files.postponed = nil
+	c.mu.Unlock()
+	for _, e := range postponed {
+		c.deleteFile(e)
+	}
 }
 
 // startVerifyingLocked checks a file that an earlier run left (C6). Readers wait for that as for a download.
@@ -214,9 +290,11 @@ func (c *Cache) startVerifyingLocked(e *entry) *pendingRange {
 	p := c.addPendingLocked(e.key, newDownload())
 	e.addPins(1)
 	c.jobs.Go(func() {
-		err := verifyFile(c.cfg.FS, c.filePath(e), e.key)
+		err := c.disk.run(func() error { return verifyFile(c.cfg.FS, c.filePath(e), e.key) }, nil)
 		if err != nil {
-			c.cfg.Logger.Warn("a cached range is damaged and is fetched again", "file", c.filePath(e), "error", err)
+			if !c.disk.hangs() {
+				c.cfg.Logger.Warn("a cached range is damaged and is fetched again", "file", c.filePath(e), "error", err)
+			}
 			c.discardFile(e)
 			c.unpin(e)
 			c.fail([]*pendingRange{p}, errCachedFileDamaged)
@@ -233,8 +311,15 @@ func (c *Cache) startVerifyingLocked(e *entry) *pendingRange {
 
 // openFile returns a Region of a pinned file. Releasing the Region gives the pin back.
 func (c *Cache) openFile(e *entry) (disk.Region, error) {
-	f, err := c.cfg.FS.OpenReadOnly(c.filePath(e))
-	if err != nil {
+	var f disk.File
+	open := func() (err error) {
+		f, err = c.cfg.FS.OpenReadOnly(c.filePath(e))
+		if err == nil && !disk.InPageCache(f, 0, e.key.Bytes) {
+			f.Preload(0, e.key.Bytes) // a disk that hangs must show here, since a send cannot give up
+		}
+		return err
+	}
+	if err := c.disk.run(open, func() { _ = f.Close() }); err != nil {
 		c.counts.storageErrors.Add(1)
 		c.discardFile(e)
 		c.unpin(e)
@@ -242,7 +327,6 @@ func (c *Cache) openFile(e *entry) (disk.Region, error) {
 	}
 	c.mu.Lock()
 	e.setUnread(false)
-	resident := e.writtenAt > 0 && c.files.writtenBytes-e.writtenAt < assumedPageCacheBytes
 	c.mu.Unlock()
 	h := disk.NewHandle(f, func(err error) {
 		if errors.Is(err, disk.ErrUnreadable) {
@@ -251,5 +335,5 @@ func (c *Cache) openFile(e *entry) (disk.Region, error) {
 		}
 		c.unpin(e)
 	})
-	return disk.Region{Handle: h, Bytes: e.key.Bytes, Resident: resident}, nil
+	return disk.Region{Handle: h, Bytes: e.key.Bytes, Resident: true}, nil
 }

@@ -39,8 +39,7 @@ type entry struct {
 
 	// These describe a range in a file.
 	serial     uint64
-	unverified bool  // an earlier run left it, so its first use checks it (C6)
-	writtenAt  int64 // value of fileLevel.writtenBytes after it was written
+	unverified bool // an earlier run left it, so its first use checks it (C6)
 }
 
 func (e *entry) inMemory() bool { return e.buffer != nil }

@@ -100,11 +100,25 @@ func (c *Cache) takeBuffer(ctx context.Context, p *pendingRange) ([]byte, error)
 			return buffer, err
 		}
 		c.counts.full.Add(1)
-		select {
-		case <-freed:
-		case <-ctx.Done():
-			return nil, context.Cause(ctx)
+		if err := c.awaitMemory(ctx, p.download, freed); err != nil {
+			return nil, err
 		}
+	}
+}
+
+// awaitMemory waits for freed. A wait for readers is a shortage, unlike a wait for other downloads.
+func (c *Cache) awaitMemory(ctx context.Context, d *download, freed <-chan struct{}) error {
+	select {
+	case <-d.stalled:
+		c.memoryPool.BeginWait()
+		defer c.memoryPool.EndWait()
+	default:
+	}
+	select {
+	case <-freed:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
 	}
 }
 

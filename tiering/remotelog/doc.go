@@ -24,7 +24,7 @@
 //   - R2 (I8) A read in range returns whole batches from the one that holds the
 //     offset on, or says at which offset to go on. For a consumer, a batch that
 //     compaction in the tier has emptied counts as a gap, unless it is the last.
-//   - R3 A cancelled read still finishes filling the cache.
+//   - R3 A cancelled read still finishes filling the cache. A cancelled lookup by time turns to no further object.
 //   - R4 A lookup by offset or time costs at most one GET for an index and one for
 //     a range, whatever the number of segments; a lookup past everything costs
 //     none. A lookup by time also reads objects whose match compaction removed.

@@ -43,6 +43,9 @@ func (l *Log) OffsetForTimestamp(ctx context.Context, tp cluster.TopicPartition,
 
 func (l *Log) findTimestampInSegment(ctx context.Context, seg catalog.Segment, ts int64, from cluster.Offset, isLastAttempt bool) (partition.TimestampOffset, error) {
 	none := partition.TimestampOffset{}
+	if err := ctx.Err(); err != nil {
+		return none, err // a download would outlive the lookup (R3)
+	}
 	x, err := l.loadIndexForBatchRead(ctx, seg)
 	if err != nil {
 		return none, err

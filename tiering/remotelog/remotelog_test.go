@@ -343,6 +343,13 @@ func TestTimestampLookups(t *testing.T) {
 		require.False(t, ok)
 		require.Zero(t, w.store.gets.Load())
 
+		abandoned, leave := context.WithCancel(t.Context())
+		leave()
+		_, _, err = w.log.OffsetForTimestamp(abandoned, r.TP, 0, 0)
+		require.ErrorIs(t, err, context.Canceled)
+		synctest.Wait()
+		require.Zero(t, w.store.gets.Load(), "an abandoned lookup starts no download")
+
 		type record struct {
 			offset cluster.Offset
 			ts     int64

@@ -18,21 +18,27 @@ import (
 type objectSource struct {
 	log *Log
 	seg catalog.Segment
-	// short has the checksums that verify the batches. If it is nil, Open loads it first.
+	// short has the checksums that verify the batches. If it is nil, Prepare loads it.
 	short   *segmentobject.ShortIndex
 	loaded  atomic.Pointer[segmentobject.ShortIndex]
 	corrupt atomic.Int32
 }
 
+// Prepare implements rangecache.Source. It loads the checksums, unless the range ends with them.
+func (s *objectSource) Prepare(ctx context.Context, end int64) error {
+	if s.short != nil || end >= s.seg.Object.ObjectBytes {
+		return nil
+	}
+	x, err := s.log.index(ctx, s.seg)
+	if err != nil {
+		return err
+	}
+	s.loaded.Store(x.WithoutLookupTables())
+	return nil
+}
+
 // Open implements rangecache.Source.
 func (s *objectSource) Open(ctx context.Context, position, n int64) (io.ReadCloser, error) {
-	if s.short == nil && position+n < s.seg.Object.ObjectBytes {
-		x, err := s.log.index(ctx, s.seg)
-		if err != nil {
-			return nil, err
-		}
-		s.loaded.Store(x.WithoutLookupTables())
-	}
 	return s.log.cfg.Store.Get(ctx, s.seg.Key, position, n)
 }
 

@@ -74,7 +74,7 @@ func diskCollector(r *status.Reporter) prometheus.Collector {
 		b := r.Broker
 		seen := map[string]bool{}
 		for _, dir := range append([]string{b.MetadataLogDir, b.Cache.Dir}, b.LogDirs...) {
-			if u, err := r.Disks.Usage(dir); err == nil && !seen[dir] {
+			if u, err := r.DiskUsage(dir); err == nil && !seen[dir] {
 				out.gauge(diskFree, float64(u.FreeBytes), dir)
 				out.gauge(diskSize, float64(u.TotalBytes), dir)
 				if u.TotalInodes > 0 {
