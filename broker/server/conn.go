@@ -58,8 +58,8 @@ type conn struct {
 	// responseCtx is quotaCtx for work that only makes a response. stopResponding ends it once the client has left (S5).
 	responseCtx    context.Context
 	stopResponding context.CancelFunc
-	// pooledSend is set while a send holds shared memory. Any goroutine may load it.
-	pooledSend atomic.Pointer[pooledSend]
+	// regionSend is set while a send holds regions. Any goroutine may load it.
+	regionSend atomic.Pointer[regionSend]
 
 	// activity increases whenever the socket receives or sends bytes. executing counts
 	// the requests in progress.
@@ -301,9 +301,9 @@ func (c *conn) send(out *wire.Out) error {
 		out.Discard() // a response that was cut short must not pass for a whole one
 		return nil
 	}
-	if pools := out.Pools(); len(pools) > 0 {
-		c.pooledSend.Store(&pooledSend{conn: c, pools: pools, bytes: out.Bytes()})
-		defer c.pooledSend.Store(nil)
+	if out.HasRegions() {
+		c.regionSend.Store(&regionSend{conn: c, holds: out.Holdings(), bytes: out.Bytes()})
+		defer c.regionSend.Store(nil)
 	}
 	defer c.info.Quota.MeasureTransfer(out.Bytes()).End()
 	return c.sender.Send(out)

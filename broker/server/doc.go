@@ -32,7 +32,8 @@
 //	    that request is cancelled. Later ones of its kind are skipped, and no more responses
 //	    are sent. The changes that follow it in the stream still run, in order.
 //	S6  A connection is closed if its client has taken no bytes for ten seconds, and its
-//	    response holds memory of a disk.MemoryPool that is short.
+//	    response holds memory of a disk.MemoryPool that is short. After thirty seconds,
+//	    holding a deleted segment is enough.
 //
 // # Limits
 //

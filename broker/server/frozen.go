@@ -5,26 +5,28 @@ import (
 	"slices"
 	"time"
 
-	"strandline/internal/disk"
+	"strandline/broker/wire"
 )
 
 const (
-	// reasonFrozen closes a connection whose unsent response holds memory that other clients need (S6).
+	// reasonFrozen closes a connection whose unsent response holds what other clients need (S6).
 	reasonFrozen = "frozen"
 
 	frozenCheckInterval = time.Second
 	// checksUntilFrozen is how many checks in a row must find no progress. The server counts checks and not
 	// time, so that a pause of its own process makes no client look frozen.
 	checksUntilFrozen = 10
+	// checksUntilFileYielded applies to deleted files instead. It is longer, because the disk may have room enough.
+	checksUntilFileYielded = 30
 	// droppedBytesPerCheck is the size of the responses after which a check stops closing connections.
 	// The next check shows whether that has freed enough.
 	droppedBytesPerCheck = 32 << 20
 )
 
-// pooledSend is a send in progress whose responses hold shared memory.
-type pooledSend struct {
+// regionSend is a send in progress whose responses hold files or shared memory.
+type regionSend struct {
 	conn  *conn
-	pools []*disk.MemoryPool
+	holds wire.Holdings
 	bytes int
 
 	// Only Server.closeFrozenConns uses these fields.
@@ -33,7 +35,7 @@ type pooledSend struct {
 }
 
 // isFrozen records one check, and reports whether the client has stopped taking bytes.
-func (p *pooledSend) isFrozen() bool {
+func (p *regionSend) isFrozen() bool {
 	// A full socket accepts more only after megabytes have left it. The acknowledged bytes show a slow client sooner.
 	progress := p.conn.activity.Load() + acknowledgedBytes(socketOf(p.conn.nc))
 	if progress != p.progress {
@@ -45,26 +47,37 @@ func (p *pooledSend) isFrozen() bool {
 	return p.stalledChecks >= checksUntilFrozen
 }
 
-// closeFrozenConns closes frozen connections that hold memory which others lack, the longest frozen first. Each
-// connection releases its memory itself, once its send has failed.
+// mustYield names what a frozen send has to give up, if anything.
+func (p *regionSend) mustYield() (held string, ok bool) {
+	if pool := p.holds.ShortPool(); pool != nil {
+		return pool.Name, true
+	}
+	if p.stalledChecks >= checksUntilFileYielded && p.holds.HasDeletedFile() {
+		return "the disk space of a deleted segment", true
+	}
+	return "", false
+}
+
+// closeFrozenConns closes frozen connections that hold what others need, the longest frozen first. Each
+// connection releases its regions itself, once its send has failed.
 func (s *Server) closeFrozenConns() {
-	var frozen []*pooledSend
-	for _, p := range s.pooledSends() {
+	var frozen []*regionSend
+	for _, p := range s.regionSends() {
 		if p.isFrozen() {
 			frozen = append(frozen, p)
 		}
 	}
-	slices.SortFunc(frozen, func(a, b *pooledSend) int { return cmp.Compare(b.stalledChecks, a.stalledChecks) })
+	slices.SortFunc(frozen, func(a, b *regionSend) int { return cmp.Compare(b.stalledChecks, a.stalledChecks) })
 	dropped := 0
 	for _, p := range frozen {
-		short := slices.IndexFunc(p.pools, (*disk.MemoryPool).Short)
-		if short < 0 {
+		held, ok := p.mustYield()
+		if !ok {
 			continue
 		}
 		p.conn.close(reasonFrozen)
 		if suppressed, ok := s.warnings.AllowWithCount(reasonFrozen, warnInterval); ok {
-			s.cfg.Logger.Warn("closed a connection whose client has stopped reading, because others need its memory",
-				"listener", p.conn.info.Listener, "client", p.conn.info.Remote, "memory", p.pools[short].Name,
+			s.cfg.Logger.Warn("closed a connection whose client has stopped reading, to free what its response held",
+				"listener", p.conn.info.Listener, "client", p.conn.info.Remote, "held", held,
 				"stalled_for", time.Duration(p.stalledChecks)*frozenCheckInterval, "suppressed", suppressed)
 		}
 		dropped += p.bytes
@@ -74,13 +87,13 @@ func (s *Server) closeFrozenConns() {
 	}
 }
 
-// pooledSends leaves out closed connections, whose send may hang on a disk.
-func (s *Server) pooledSends() []*pooledSend {
+// regionSends leaves out closed connections, whose send may hang on a disk.
+func (s *Server) regionSends() []*regionSend {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var sends []*pooledSend
+	var sends []*regionSend
 	for c := range s.conns {
-		if p := c.pooledSend.Load(); p != nil && c.ctx.Err() == nil {
+		if p := c.regionSend.Load(); p != nil && c.ctx.Err() == nil {
 			sends = append(sends, p)
 		}
 	}

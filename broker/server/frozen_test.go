@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"net"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -17,9 +18,10 @@ import (
 
 // pooledHandler answers with memory of the pool whose index is the correlation id.
 type pooledHandler struct {
-	pools []*disk.MemoryPool
-	data  []byte
-	freed chan int32
+	pools   []*disk.MemoryPool
+	data    []byte
+	freed   chan int32
+	deleted *atomic.Bool
 }
 
 func (h pooledHandler) Serve(
@@ -28,18 +30,21 @@ func (h pooledHandler) Serve(
 	id := q.CorrelationID
 	out.Begin(id, false)
 	defer out.End()
-	return nil, out.AddRegion(h.pools[id].Region(h.data, func() { h.freed <- id }), wire.RemoteTier)
+	region := h.pools[id].Region(h.data, func() { h.freed <- id })
+	region.Deleted = h.deleted
+	return nil, out.AddRegion(region, wire.RemoteTier)
 }
 
-// TestFrozenClientsYieldScarceMemory (S6).
-func TestFrozenClientsYieldScarceMemory(t *testing.T) {
+// TestFrozenClientsYieldWhatOthersNeed (S6).
+func TestFrozenClientsYieldWhatOthersNeed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const slow, elsewhere, older, newer = 0, 1, 2, 3
 		var scarce, plenty disk.MemoryPool
 		h := pooledHandler{
-			pools: []*disk.MemoryPool{slow: &scarce, elsewhere: &plenty, older: &scarce, newer: &scarce},
-			data:  make([]byte, droppedBytesPerCheck),
-			freed: make(chan int32, 4),
+			pools:   []*disk.MemoryPool{slow: &scarce, elsewhere: &plenty, older: &scarce, newer: &scarce},
+			data:    make([]byte, droppedBytesPerCheck),
+			freed:   make(chan int32, 4),
+			deleted: new(atomic.Bool),
 		}
 		s, m := startMemory(t, Config{Handler: h})
 		defer closeNow(t, s)
@@ -70,5 +75,10 @@ func TestFrozenClientsYieldScarceMemory(t *testing.T) {
 		runChecks(2 * checksUntilFrozen)
 		require.Empty(t, h.freed)
 		require.Equal(t, 2.0, valueOf(t, s.cfg.Metrics.closed.WithLabelValues(reasonFrozen)))
+
+		h.deleted.Store(true)
+		runChecks(checksUntilFileYielded)
+		require.Len(t, h.freed, 1)
+		require.Equal(t, int32(elsewhere), <-h.freed)
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"strandline/internal/disk"
 )
@@ -138,16 +139,37 @@ func (o *Out) Bytes() int { return len(o.Buf) + o.regionBytes }
 // HasRegions reports whether files are still to be read for this Out.
 func (o *Out) HasRegions() bool { return len(o.regions) > 0 }
 
-// Pools returns the pools whose memory the regions hold.
-func (o *Out) Pools() []*disk.MemoryPool {
-	var pools []*disk.MemoryPool
+// Holdings is what the regions of an Out keep from others. Any goroutine may ask it, also during the send.
+type Holdings struct {
+	pools   []*disk.MemoryPool
+	deleted []*atomic.Bool
+}
+
+// Holdings returns what the regions hold now.
+func (o *Out) Holdings() Holdings {
+	var h Holdings
 	for i := range o.regions {
-		if p := o.regions[i].region.Pool(); p != nil && !slices.Contains(pools, p) {
-			pools = append(pools, p)
+		r := o.regions[i].region
+		if p := r.Pool(); p != nil && !slices.Contains(h.pools, p) {
+			h.pools = append(h.pools, p)
+		}
+		if r.Deleted != nil {
+			h.deleted = append(h.deleted, r.Deleted)
 		}
 	}
-	return pools
+	return h
 }
+
+// ShortPool returns a pool whose memory other readers lack, or nil.
+func (h Holdings) ShortPool() *disk.MemoryPool {
+	if i := slices.IndexFunc(h.pools, (*disk.MemoryPool).Short); i >= 0 {
+		return h.pools[i]
+	}
+	return nil
+}
+
+// HasDeletedFile reports whether one of the files has been deleted.
+func (h Holdings) HasDeletedFile() bool { return slices.ContainsFunc(h.deleted, (*atomic.Bool).Load) }
 
 // AddRegion appends a file region to the response and takes ownership of r. A small region is copied into Buf immediately; a
 // larger region is sent from its file later. If the copy fails, AddRegion releases r and leaves Buf unchanged.

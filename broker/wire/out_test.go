@@ -296,7 +296,6 @@ func TestSentRegionsAreReleasedAtOnce(t *testing.T) {
 			require.NoError(t, o.AddRegion(pool.Region(make([]byte, n), func() { released <- i }), RemoteTier))
 		}
 		o.End()
-		require.Equal(t, []*disk.MemoryPool{&pool}, o.Pools())
 		sent := make(chan error)
 		go func() { sent <- sender.Send(o) }()
 		require.Equal(t, 0, <-released)

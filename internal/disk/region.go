@@ -93,6 +93,8 @@ type Region struct {
 	// Resident is true if the bytes were written or read so recently that they are assumed to be in the page cache. Sending
 	// them should then not block on the disk.
 	Resident bool
+	// Deleted, if not nil, becomes true when the owner deletes the file. The Region then keeps its disk space taken.
+	Deleted *atomic.Bool
 }
 
 // ReadAt fills p with the region's bytes from off (relative to the region).

@@ -136,11 +136,12 @@ func (l *Log) readFrom(s *segmentList, lim segment.ReadLimits, slice *Slice) err
 			return err
 		}
 		if bytes := r.End - r.Start; bytes > 0 {
-			h, err := seg.Acquire()
+			region, err := seg.Region(r)
 			if err != nil {
 				return err
 			}
-			region, err := l.config.Handles.CopyIfTooManyOpenFiles(disk.Region{Handle: h, Position: r.Start, Bytes: bytes, Resident: seg.InPageCache(r.Start, since)})
+			region.Resident = seg.InPageCache(r.Start, since)
+			region, err = l.config.Handles.CopyIfTooManyOpenFiles(region)
 			if err != nil {
 				return err
 			}

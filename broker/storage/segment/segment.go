@@ -267,6 +267,15 @@ func (s *Segment) Acquire() (*disk.Handle, error) {
 	return h, nil
 }
 
+// Region returns a range of the .log file, which the caller must release.
+func (s *Segment) Region(r Range) (disk.Region, error) {
+	h, err := s.Acquire()
+	if err != nil {
+		return disk.Region{}, err
+	}
+	return disk.Region{Handle: h, Position: r.Start, Bytes: r.End - r.Start, Deleted: &s.removed}, nil
+}
+
 func (s *Segment) acquireWriteHandle() *disk.Handle {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
