@@ -276,12 +276,11 @@ func (s *Store) walk(ctx context.Context, folder, prefix, after string, yield fu
 		yield(objstore.Info{}, err)
 		return false
 	}
-	entries, err := s.entries(folder, prefix, after)
-	if err != nil {
-		yield(objstore.Info{}, s.wrapError(objstore.VerbList, folder, err))
-		return false
-	}
-	for _, e := range entries {
+	for e, err := range s.entries(folder, prefix, after) {
+		if err != nil {
+			yield(objstore.Info{}, s.wrapError(objstore.VerbList, folder, err))
+			return false
+		}
 		if e.info.Dir {
 			if !s.walk(ctx, e.key, prefix, after, yield) {
 				return false
@@ -293,15 +292,46 @@ func (s *Store) walk(ctx context.Context, folder, prefix, after string, yield fu
 	return true
 }
 
-// entries returns, sorted by key, the files in folder that match the listing and the subfolders that may contain matches.
-func (s *Store) entries(folder, prefix, after string) ([]entry, error) {
-	names, err := s.namesThatMayMatch(folder, prefix)
-	if errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
-		return nil, nil
+// entries yields, sorted by key, the files in folder that match the listing and the subfolders that may contain
+// matches. It examines a file only when its turn comes, because a large folder is listed anew for each page.
+func (s *Store) entries(folder, prefix, after string) iter.Seq2[entry, error] {
+	return func(yield func(entry, error) bool) {
+		names, err := s.namesThatMayMatch(folder, prefix)
+		if errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
+			return
+		}
+		if err != nil {
+			yield(entry{}, err)
+			return
+		}
+		if last, inside := strings.CutPrefix(after, folder); inside {
+			passed := func(name string) bool { return name < last && !strings.HasPrefix(last, name) }
+			names = slices.DeleteFunc(names, passed)
+		}
+		slices.Sort(names)
+		for len(names) > 0 {
+			// A folder's slash can move it only among the names that begin with its own.
+			n := 1
+			for n < len(names) && strings.HasPrefix(names[n], names[0]) {
+				n++
+			}
+			some, err := s.examine(folder, names[:n], prefix, after)
+			if err != nil {
+				yield(entry{}, err)
+				return
+			}
+			for _, e := range some {
+				if !yield(e, nil) {
+					return
+				}
+			}
+			names = names[n:]
+		}
 	}
-	if err != nil {
-		return nil, err
-	}
+}
+
+// examine returns the entries for some names of a folder, sorted by key.
+func (s *Store) examine(folder string, names []string, prefix, after string) ([]entry, error) {
 	entries := make([]entry, 0, len(names))
 	for _, name := range names {
 		key := folder + name

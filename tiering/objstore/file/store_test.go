@@ -141,3 +141,25 @@ func TestALazyStoreLeavesOnlyItsObjects(t *testing.T) {
 	require.ErrorIs(t, objstore.Probe(t.Context(), s), objstore.ErrNoBucket, "a store in use does not vanish in silence")
 	require.NoError(t, s.Close())
 }
+
+func TestAPageOfAListingExaminesOnlyItsOwnFiles(t *testing.T) {
+	fault := disktest.NewFault(disktest.NewCrash(1), nil)
+	s := open(t, fault, "/var/tier")
+	for name := 'a'; name <= 'z'; name++ {
+		require.NoError(t, putOne(s, "folder/"+string(name)))
+	}
+	var examined []string
+	fault.SetInjector(func(op disktest.Op) error {
+		if filepath.Dir(op.Name) == "/var/tier/folder" {
+			examined = append(examined, filepath.Base(op.Name))
+		}
+		return nil
+	})
+	for info, err := range s.List(t.Context(), "folder/", "folder/k") {
+		require.NoError(t, err)
+		if info.Key == "folder/m" {
+			break
+		}
+	}
+	require.Equal(t, []string{"k", "l", "m"}, examined)
+}
