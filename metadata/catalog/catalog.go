@@ -177,6 +177,8 @@ type Edit struct {
 	Summary Summary
 	Put     []Segment
 	Delete  []cluster.SegmentID
+	// OnlyNew promises that the catalog has none of the segments in Put, which saves looking for them.
+	OnlyNew bool
 	// Changed is false where the event changes nothing at all.
 	Changed bool
 }

@@ -61,7 +61,7 @@ func applySegmentRestored(ctx Context, sum Summary, r Reader, ev RestoredEvent) 
 	if err := checkUploadExtendsRemoteLog(sum, found.SegmentSpan, ev.LeaderEpoch, false); err != nil {
 		return Edit{}, err
 	}
-	e := Edit{Summary: sum}
+	e := Edit{Summary: sum, OnlyNew: !known}
 	if known {
 		e.Summary.addToTotals(old, -1)
 	}

@@ -241,10 +241,14 @@ func (e *catalogEdits) store(tp cluster.TopicPartition, edit catalog.Edit) error
 		}
 	}
 	for _, s := range edit.Put {
-		if s.State == catalog.Replaced || s.State == catalog.Expired {
+		switch {
+		case edit.OnlyNew:
+		case s.State == catalog.Replaced || s.State == catalog.Expired:
 			e.removeLiveSegment(tp, s.ID, s.Base) // a lookup by id would read a random block for each segment
-		} else if err := e.removeSegment(tp, s.ID); err != nil {
-			return err
+		default:
+			if err := e.removeSegment(tp, s.ID); err != nil {
+				return err
+			}
 		}
 		value := catalog.AppendSegment(nil, s)
 		if s.State != catalog.Live {
