@@ -44,18 +44,45 @@ type Report struct {
 // Copy copies every object that the target lacks and reads it back. After an error,
 // a new Plan continues the work. done is called with the size of each finished object.
 func (p *Plan) Copy(ctx context.Context, done func(bytes int64)) (Report, error) {
-	var (
-		mu      sync.Mutex
-		report  Report
-		damaged []error
-	)
+	var report Report
+	var damaged []error
+	for b, err := range p.batches(ctx) {
+		if err != nil {
+			return report, err
+		}
+		more, err := b.copyObjects(ctx, &report, done)
+		if err != nil {
+			return report, err
+		}
+		damaged = append(damaged, more...)
+		removed, err := b.removeDeadSegments(ctx)
+		if err != nil {
+			return report, err
+		}
+		report.Removed += removed
+		missing, err := b.findMissing(ctx)
+		if err != nil {
+			return report, err
+		}
+		report.Missing = append(report.Missing, missing...)
+	}
+	if len(damaged) > 0 {
+		const remedy = "restore them from a backup (everything else is copied)"
+		return report, fmt.Errorf("%w; %s:\n%w", ErrDamaged, remedy, errors.Join(damaged...))
+	}
+	return report, nil
+}
+
+// copyObjects copies a batch, and counts it in report. It returns an error for each damaged object.
+func (b *batch) copyObjects(ctx context.Context, report *Report, done func(bytes int64)) (damaged []error, _ error) {
+	var mu sync.Mutex
 	copies, copyCtx := errgroup.WithContext(ctx)
 	copies.SetLimit(concurrentCopiesMax)
-	for _, name := range slices.Sorted(maps.Keys(p.from.sizes)) {
+	for _, name := range slices.Sorted(maps.Keys(b.from.sizes)) {
 		copies.Go(func() error {
-			copied, err := p.copyObject(copyCtx, name)
+			copied, err := b.copyObject(copyCtx, name)
 			if errors.Is(err, objstore.ErrNotFound) {
-				if _, err := p.from.Head(copyCtx, p.from.key(name)); errors.Is(err, objstore.ErrNotFound) {
+				if _, err := b.from.Head(copyCtx, b.from.key(name)); errors.Is(err, objstore.ErrNotFound) {
 					return nil // a running broker has deleted the object
 				}
 			}
@@ -68,45 +95,36 @@ func (p *Plan) Copy(ctx context.Context, done func(bytes int64)) (Report, error)
 				return err
 			case copied:
 				report.Copied++
-				report.CopiedBytes += p.from.sizes[name]
+				report.CopiedBytes += b.from.sizes[name]
 			default:
 				report.Present++
 			}
-			done(p.from.sizes[name])
+			done(b.from.sizes[name])
 			return nil
 		})
 	}
 	err := copies.Wait()
-	if err == nil {
-		report.Removed, err = p.removeDeadSegments(ctx)
-	}
-	if err == nil {
-		report.Missing, err = p.findMissing(ctx)
-	}
-	if err == nil && len(damaged) > 0 {
-		err = fmt.Errorf("%w; restore them from a backup (everything else is copied):\n%w", ErrDamaged, errors.Join(damaged...))
-	}
-	return report, err
+	return damaged, err
 }
 
-func (p *Plan) copyObject(ctx context.Context, name string) (copied bool, err error) {
+func (b *batch) copyObject(ctx context.Context, name string) (copied bool, err error) {
 	if ctx.Err() != nil {
 		return false, context.Cause(ctx)
 	}
-	from := p.from.key(name)
-	to := p.to.key(name)
-	size := p.from.sizes[name]
+	from := b.from.key(name)
+	to := b.to.key(name)
+	size := b.from.sizes[name]
 	var body objstore.Body
 	options := objstore.PutOptions{HasCRC: true}
 	if strings.HasSuffix(name, manifest.SegmentSuffix) {
-		x, err := segmentobject.OpenIndex(ctx, p.from, from, size)
+		x, err := segmentobject.OpenIndex(ctx, b.from, from, size)
 		if err != nil {
 			return false, err
 		}
 		options.CRC32C, options.ContentType = x.Summary().CRC32C, segmentobject.ContentType
 		options.ConfiguredClass = !showsCompaction(x)
 	} else {
-		data, err := p.readVerified(ctx, from, size+claimBytesMax) // a renewed claim may have grown
+		data, err := b.readVerified(ctx, from, size+claimBytesMax) // a renewed claim may have grown
 		if err != nil {
 			return false, err
 		}
@@ -114,25 +132,25 @@ func (p *Plan) copyObject(ctx context.Context, name string) (copied bool, err er
 		size = int64(len(data))
 		options.CRC32C = objstore.CRC32C(data)
 	}
-	if _, there := p.to.sizes[name]; there {
-		if same, err := objstore.ObjectMatches(ctx, p.to.Store, to, size, options.CRC32C); same || err != nil {
+	if _, there := b.to.sizes[name]; there {
+		if same, err := objstore.ObjectMatches(ctx, b.to.Store, to, size, options.CRC32C); same || err != nil {
 			return false, err
 		}
 	}
 	if body == nil {
-		file, err := p.fetchSegment(ctx, from, options.CRC32C)
+		file, err := b.fetchSegment(ctx, from, options.CRC32C)
 		if err != nil {
 			return false, err
 		}
 		defer func() { _ = file.Close() }()
 		body = objstore.NewReaderBody(file, 0, size)
 	}
-	if _, err := p.to.Put(ctx, to, body, options); err != nil {
+	if _, err := b.to.Put(ctx, to, body, options); err != nil {
 		return false, err
 	}
-	sum, err := download(ctx, p.to, to, io.Discard)
+	sum, err := download(ctx, b.to, to, io.Discard)
 	if err == nil && sum != options.CRC32C {
-		err = errors.Join(fmt.Errorf("reading %q back from %s: %w", to, p.to.Location(), objstore.ErrChecksum), p.to.Delete(ctx, to))
+		err = errors.Join(fmt.Errorf("reading %q back from %s: %w", to, b.to.Location(), objstore.ErrChecksum), b.to.Delete(ctx, to))
 	}
 	return true, err
 }
@@ -145,13 +163,13 @@ func showsCompaction(x *segmentobject.Index) bool {
 
 // readVerified returns a small object of the source, checked against the store's checksum or a second read.
 // It tries several times, because a running broker may replace the object in between.
-func (p *Plan) readVerified(ctx context.Context, key string, maxBytes int64) ([]byte, error) {
+func (b *batch) readVerified(ctx context.Context, key string, maxBytes int64) ([]byte, error) {
 	for range verifiedReadAttempts {
-		data, err := objstore.ReadAll(ctx, p.from, key, maxBytes)
+		data, err := objstore.ReadAll(ctx, b.from, key, maxBytes)
 		if err != nil {
 			return nil, err
 		}
-		if same, err := objstore.ObjectMatches(ctx, p.from.Store, key, int64(len(data)), objstore.CRC32C(data)); same || err != nil {
+		if same, err := objstore.ObjectMatches(ctx, b.from.Store, key, int64(len(data)), objstore.CRC32C(data)); same || err != nil {
 			return data, err
 		}
 	}
@@ -160,9 +178,9 @@ func (p *Plan) readVerified(ctx context.Context, key string, maxBytes int64) ([]
 
 // fetchSegment returns a file with the verified bytes of a segment object. An
 // upload needs random access, so an object in a bucket goes through a temporary file.
-func (p *Plan) fetchSegment(ctx context.Context, key string, wantCRC uint32) (file *os.File, err error) {
+func (b *batch) fetchSegment(ctx context.Context, key string, wantCRC uint32) (file *os.File, err error) {
 	spool := io.Discard
-	if l := p.from.Location(); l.Scheme == objstore.SchemeFile {
+	if l := b.from.Location(); l.Scheme == objstore.SchemeFile {
 		file, err = os.Open(l.Bucket + "/" + key)
 		if errors.Is(err, os.ErrNotExist) {
 			err = fmt.Errorf("%w: %w", objstore.ErrNotFound, err)
@@ -174,7 +192,7 @@ func (p *Plan) fetchSegment(ctx context.Context, key string, wantCRC uint32) (fi
 	if err != nil {
 		return nil, err
 	}
-	sum, err := download(ctx, p.from, key, spool)
+	sum, err := download(ctx, b.from, key, spool)
 	if err == nil && sum != wantCRC {
 		err = fmt.Errorf("%w: %q does not match the checksum in its footer", segmentobject.ErrCorrupt, key)
 	}
@@ -196,16 +214,16 @@ func download(ctx context.Context, s objstore.Store, key string, w io.Writer) (u
 }
 
 // findMissing returns the keys of live segments that neither store has.
-func (p *Plan) findMissing(ctx context.Context) ([]string, error) {
+func (b *batch) findMissing(ctx context.Context) ([]string, error) {
 	var missing []string
 	seen := map[cluster.TopicPartition]bool{}
-	for name := range p.from.sizes {
-		tp, _, ours := p.from.layout.ParseKey(p.from.key(name))
+	for name := range b.from.sizes {
+		tp, _, ours := b.from.layout.ParseKey(b.from.key(name))
 		if !ours || seen[tp] {
 			continue
 		}
 		seen[tp] = true
-		keys, err := p.missingSegmentKeys(ctx, tp)
+		keys, err := b.missingSegmentKeys(ctx, tp)
 		if err != nil && !errors.Is(err, manifest.ErrCorrupt) && !errors.Is(err, objstore.ErrNotFound) {
 			return nil, err
 		}
@@ -215,8 +233,8 @@ func (p *Plan) findMissing(ctx context.Context) ([]string, error) {
 	return missing, nil
 }
 
-func (p *Plan) missingSegmentKeys(ctx context.Context, tp cluster.TopicPartition) (keys []string, _ error) {
-	w := manifest.Writer{Store: p.from, Layout: p.from.layout}
+func (b *batch) missingSegmentKeys(ctx context.Context, tp cluster.TopicPartition) (keys []string, _ error) {
+	w := manifest.Writer{Store: b.from, Layout: b.from.layout}
 	m, err := w.Latest(ctx, tp)
 	if m == nil || m.Deleted {
 		return nil, err
@@ -226,12 +244,12 @@ func (p *Plan) missingSegmentKeys(ctx context.Context, tp cluster.TopicPartition
 			return keys, err
 		}
 		key := w.Layout.Relocate(s.Key)
-		name := strings.TrimPrefix(key, p.from.key(""))
-		if p.from.sizes[name] > 0 || p.to.sizes[name] > 0 {
+		name := b.from.name(key)
+		if b.from.sizes[name] > 0 || b.to.sizes[name] > 0 {
 			continue
 		}
 		// A running broker may have uploaded the segment after the listing.
-		if _, err := p.from.Head(ctx, key); errors.Is(err, objstore.ErrNotFound) {
+		if _, err := b.from.Head(ctx, key); errors.Is(err, objstore.ErrNotFound) {
 			keys = append(keys, key)
 		} else if err != nil {
 			return keys, err

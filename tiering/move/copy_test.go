@@ -215,13 +215,14 @@ func TestSecondCopyRemovesReplacedSegments(t *testing.T) {
 
 func TestBundlesAreNotCopied(t *testing.T) {
 	f := newFixture(t)
-	want, err := Prepare(t.Context(), f.from, f.to, time.Minute)
+	before, err := Prepare(t.Context(), f.from, f.to, time.Minute)
 	require.NoError(t, err)
+	want := countObjects(t, before)
 	_, err = f.from.Put(t.Context(), manifest.BundlePrefix(f.from.Location())+"20200101T0000/1-00000000000000ab-0000000001", bytes.NewReader([]byte("x")), objstore.PutOptions{})
 	require.NoError(t, err)
 	p, err := Prepare(t.Context(), f.from, f.to, time.Minute)
 	require.NoError(t, err)
-	require.Equal(t, want.Bytes, p.Bytes)
+	require.Equal(t, want, countObjects(t, p))
 	_, err = p.Copy(t.Context(), func(int64) {})
 	require.NoError(t, err)
 	f.requireCopy(t, 3)

@@ -16,17 +16,17 @@ import (
 // removeDeadSegments deletes the target's segments that the source has deleted and
 // that the source's manifest shows as expired or replaced. The catalog has forgotten
 // them, so the broker would never delete them.
-func (p *Plan) removeDeadSegments(ctx context.Context) (int64, error) {
+func (b *batch) removeDeadSegments(ctx context.Context) (int64, error) {
 	gone := map[cluster.TopicPartition][]string{}
-	for name := range p.to.sizes {
-		tp, kind, _ := p.to.layout.ParseKey(p.to.key(name))
-		if _, kept := p.from.sizes[name]; !kept && kind == manifest.SegmentObject {
+	for name := range b.to.sizes {
+		tp, kind, _ := b.to.layout.ParseKey(b.to.key(name))
+		if _, kept := b.from.sizes[name]; !kept && kind == manifest.SegmentObject {
 			gone[tp] = append(gone[tp], name)
 		}
 	}
 	var keys []string
 	for tp, names := range gone {
-		dead, err := p.deadSegmentKeys(ctx, tp, names)
+		dead, err := b.deadSegmentKeys(ctx, tp, names)
 		if err != nil {
 			return 0, err
 		}
@@ -35,13 +35,15 @@ func (p *Plan) removeDeadSegments(ctx context.Context) (int64, error) {
 	if len(keys) == 0 {
 		return 0, nil
 	}
-	return int64(len(keys)), p.to.Delete(ctx, keys...)
+	return int64(len(keys)), b.to.Delete(ctx, keys...)
 }
 
 // deadSegmentKeys returns the target's keys of a partition's expired or replaced
 // segments. Without a readable manifest none counts as dead.
-func (p *Plan) deadSegmentKeys(ctx context.Context, tp cluster.TopicPartition, names []string) (keys []string, _ error) {
-	w := manifest.Writer{Store: p.from, Layout: p.from.layout}
+func (b *batch) deadSegmentKeys(
+	ctx context.Context, tp cluster.TopicPartition, names []string,
+) (keys []string, _ error) {
+	w := manifest.Writer{Store: b.from, Layout: b.from.layout}
 	m, _ := w.Latest(ctx, tp)
 	if m == nil {
 		return nil, nil
@@ -61,12 +63,12 @@ func (p *Plan) deadSegmentKeys(ctx context.Context, tp cluster.TopicPartition, n
 		i, _ := slices.BinarySearchFunc(live, base+1, func(s manifest.Segment, end cluster.Offset) int { return cmp.Compare(s.End, end) })
 		if ok && !dead && i < len(live) {
 			var err error
-			if dead, err = p.replacedBy(ctx, name, live[i]); err != nil {
+			if dead, err = b.replacedBy(ctx, name, live[i]); err != nil {
 				return nil, err
 			}
 		}
 		if dead {
-			keys = append(keys, p.to.key(name))
+			keys = append(keys, b.to.key(name))
 		}
 	}
 	return keys, nil
@@ -75,14 +77,14 @@ func (p *Plan) deadSegmentKeys(ctx context.Context, tp cluster.TopicPartition, n
 // replacedBy reports whether the named object in the target store was replaced by the live segment that covers its
 // base offset. It returns false if the object is newer than that segment: the object may then be the only copy of a
 // rewrite that the manifest does not list yet.
-func (p *Plan) replacedBy(ctx context.Context, name string, live manifest.Segment) (bool, error) {
-	if p.to.layout.Relocate(live.Key) == p.to.key(name) {
+func (b *batch) replacedBy(ctx context.Context, name string, live manifest.Segment) (bool, error) {
+	if b.to.layout.Relocate(live.Key) == b.to.key(name) {
 		return false, nil
 	}
-	old, err := segmentCreatedAt(ctx, p.to, p.to.key(name), p.to.sizes[name])
+	old, err := segmentCreatedAt(ctx, b.to, b.to.key(name), b.to.sizes[name])
 	var successor time.Time
 	if err == nil {
-		successor, err = segmentCreatedAt(ctx, p.from, p.from.layout.Relocate(live.Key), live.Object.ObjectBytes)
+		successor, err = segmentCreatedAt(ctx, b.from, b.from.layout.Relocate(live.Key), live.Object.ObjectBytes)
 	}
 	if errors.Is(err, segmentobject.ErrCorrupt) || errors.Is(err, objstore.ErrNotFound) {
 		return false, nil

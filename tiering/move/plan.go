@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"strandline/tiering/location"
-	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
 )
 
@@ -19,27 +18,18 @@ var ErrUnsafeTarget = errors.New("the target cannot take the copy")
 
 const claimBytesMax = 64 << 10
 
-// Plan lists what a move has to copy.
+// Plan describes a move whose target is safe.
 type Plan struct {
-	// Bytes is the size of all objects in the source.
-	Bytes int64
 	// InUse is set if a broker runs on the source or did not stop cleanly.
 	InUse bool
 
-	from, to storeListing
+	// owners holds the owner objects and claims, as they were checked.
+	owners       batch
+	batchObjects int
 }
 
-// storeListing is the content of one store. Names are keys without the store's prefix.
-type storeListing struct {
-	objstore.Store
-	layout manifest.Layout
-	sizes  map[string]int64
-	claims map[string]location.Claim // each broker's latest claim, by folder
-}
-
-func (s storeListing) key(name string) string { return s.Location().Key(name) }
-
-// Prepare lists both stores and returns a Plan, without changing either. ownerReadTimeout bounds the first read of each store.
+// Prepare checks both stores and returns a Plan, without changing either.
+// ownerReadTimeout bounds the first read of each store.
 func Prepare(ctx context.Context, from, to objstore.Store, ownerReadTimeout time.Duration) (*Plan, error) {
 	if from.Location() == to.Location() {
 		return nil, fmt.Errorf("%w: %s is also the source; name the old store first, as in `tier move OLD-URL NEW-URL`", ErrUnsafeTarget, to.Location())
@@ -61,25 +51,43 @@ func Prepare(ctx context.Context, from, to objstore.Store, ownerReadTimeout time
 	if taken && (other.ClusterID != owner.ClusterID || other.LocationID != owner.LocationID) {
 		return nil, fmt.Errorf("%w: %s holds another tier (cluster %s); choose an empty bucket or prefix", ErrUnsafeTarget, to.Location(), other.ClusterID)
 	}
-	p := &Plan{}
-	if p.from, err = listStore(ctx, from, owner.LocationID); err != nil {
+	p := &Plan{
+		owners:       batch{newStoreListing(from, owner.LocationID), newStoreListing(to, owner.LocationID)},
+		batchObjects: objectsPerBatch,
+	}
+	sourceClaims, err := p.owners.from.listOwners(ctx)
+	if err != nil {
 		return nil, err
 	}
-	if p.to, err = listStore(ctx, to, owner.LocationID); err != nil {
+	targetClaims, err := p.owners.to.listOwners(ctx)
+	if err != nil {
 		return nil, err
 	}
-	for folder, c := range p.to.claims {
-		if own := p.from.claims[folder]; c.Number > own.Number || c.Number == own.Number && c.Incarnation != own.Incarnation {
+	for folder, c := range targetClaims {
+		own := sourceClaims[folder]
+		if c.Number > own.Number || (c.Number == own.Number && c.Incarnation != own.Incarnation) {
 			return nil, fmt.Errorf("%w: a broker has already started on %s, so it is newer than the source; go on using it, or choose an empty bucket or prefix", ErrUnsafeTarget, to.Location())
 		}
 	}
-	for _, c := range p.from.claims {
+	for _, c := range sourceClaims {
 		p.InUse = p.InUse || !c.Released
 	}
-	for _, size := range p.from.sizes {
-		p.Bytes += size
-	}
 	return p, nil
+}
+
+// Measure lists the source, and calls listed with the size of each object that Copy would find now.
+func (p *Plan) Measure(ctx context.Context, listed func(bytes int64)) error {
+	from := p.owners.from
+	for _, size := range from.sizes {
+		listed(size)
+	}
+	for info, err := range from.objects(ctx, from.layout.Root(), "") {
+		if err != nil {
+			return err
+		}
+		listed(info.Bytes)
+	}
+	return nil
 }
 
 // contains reports whether inner is outer or lies below it.
@@ -109,35 +117,28 @@ func resolveSymlinks(dir string) string {
 	return dir
 }
 
-func listStore(ctx context.Context, store objstore.Store, locationID string) (storeListing, error) {
-	s := storeListing{
-		Store: store, layout: manifest.Layout{Store: store.Location(), Location: locationID},
-		sizes: map[string]int64{}, claims: map[string]location.Claim{},
-	}
-	owners, lastClaims := location.OwnerPrefix(store.Location()), map[string]string{}
-	for _, prefix := range []string{owners, s.layout.Root()} {
-		for info, err := range store.List(ctx, prefix, "") {
-			if err != nil {
-				return s, err
-			}
-			if objstore.ValidateKey(info.Key) != nil {
-				continue // a folder marker of another tool
-			}
-			name := strings.TrimPrefix(info.Key, s.key(""))
-			s.sizes[name] = info.Bytes
-			if prefix == owners && path.Dir(info.Key)+"/" != owners {
-				lastClaims[path.Dir(name)] = info.Key
-			}
+// listOwners adds the owner objects and claims to the listing. It returns each broker's latest claim, by folder.
+func (s storeListing) listOwners(ctx context.Context) (map[string]location.Claim, error) {
+	owners, lastClaims := location.OwnerPrefix(s.Location()), map[string]string{}
+	for info, err := range s.objects(ctx, owners, "") {
+		if err != nil {
+			return nil, err
+		}
+		name := s.name(info.Key)
+		s.sizes[name] = info.Bytes
+		if path.Dir(info.Key)+"/" != owners {
+			lastClaims[path.Dir(name)] = info.Key
 		}
 	}
+	claims := map[string]location.Claim{}
 	for folder, key := range lastClaims {
-		data, err := objstore.ReadAll(ctx, store, key, claimBytesMax)
+		data, err := objstore.ReadAll(ctx, s, key, claimBytesMax)
 		if err != nil {
-			return s, err
+			return nil, err
 		}
 		if c, err := location.DecodeClaim(key, data); err == nil { // Copy replaces a damaged claim
-			s.claims[folder] = c
+			claims[folder] = c
 		}
 	}
-	return s, nil
+	return claims, nil
 }

@@ -115,7 +115,13 @@ func tierMove(ctx context.Context, c *client.Flags, fromConfig, toConfig configf
 	if err != nil {
 		return err
 	}
-	bar := progress.Start(os.Stderr, "object", plan.Bytes)
+	listed := progress.Start(os.Stderr, "listed object", 0)
+	err = plan.Measure(ctx, func(bytes int64) { listed.Add(1, bytes) })
+	listed.Stop()
+	if err != nil {
+		return err
+	}
+	bar := progress.Start(os.Stderr, "object", listed.Bytes.Load())
 	report, err := plan.Copy(ctx, func(bytes int64) { bar.Add(1, bytes) })
 	bar.Stop()
 	if err != nil {
