@@ -81,8 +81,10 @@ func readSegment(ctx context.Context, store objstore.Store, s catalog.Segment) e
 }
 
 // checkMetadataObject verifies a manifest, a run (an object with part of a manifest's entries) or a backup object. A missing
-// object is not reported, because a newer object may have replaced it.
-func (r *verification) checkMetadataObject(ctx context.Context, store objstore.Store, key string) ([]Finding, error) {
+// object is not reported, because a newer object may have replaced it. The keys in listed are known to exist.
+func (r *verification) checkMetadataObject(
+	ctx context.Context, store objstore.Store, key string, listed map[string]int64,
+) ([]Finding, error) {
 	var m *manifest.Manifest
 	data, err := objstore.ReadAll(ctx, store, key, metadataObjectBytesMax)
 	_, kind, _ := r.layout.ParseKey(key)
@@ -101,7 +103,7 @@ func (r *verification) checkMetadataObject(ctx context.Context, store objstore.S
 	}
 	switch problem := problemOf(err); {
 	case err == nil && m != nil:
-		return r.checkManifestRuns(ctx, key, m)
+		return r.checkManifestRuns(ctx, key, m, listed)
 	case problem == Missing:
 		return nil, nil
 	case problem != "":
@@ -112,10 +114,12 @@ func (r *verification) checkMetadataObject(ctx context.Context, store objstore.S
 
 // checkManifestRuns reports the run objects that manifest m refers to but that are missing from the store. It reports nothing
 // unless m is the partition's latest manifest.
-func (r *verification) checkManifestRuns(ctx context.Context, key string, m *manifest.Manifest) (bad []Finding, _ error) {
+func (r *verification) checkManifestRuns(
+	ctx context.Context, key string, m *manifest.Manifest, listed map[string]int64,
+) (bad []Finding, _ error) {
 	for _, ref := range m.Runs {
 		runKey := r.layout.Relocate(ref.Key)
-		if _, listed := r.metadataSizes[runKey]; listed {
+		if _, exists := listed[runKey]; exists {
 			continue
 		}
 		if _, err := r.Store.Head(ctx, runKey); errors.Is(err, objstore.ErrNotFound) {

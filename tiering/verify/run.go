@@ -1,6 +1,7 @@
 package verify
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,8 +21,12 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// concurrentObjectReadsMax is how many objects a verification reads at once.
-const concurrentObjectReadsMax = 8
+const (
+	// concurrentObjectReadsMax is how many objects a verification reads at once.
+	concurrentObjectReadsMax = 8
+	// segmentsPerPage is how many entries a verification takes from the catalog at once.
+	segmentsPerPage = 1024
+)
 
 // verification is one run of `tier verify`.
 type verification struct {
@@ -36,8 +41,6 @@ type verification struct {
 	// These are set before the first object is read.
 	layout manifest.Layout
 	names  map[cluster.TopicID]string
-	// metadataSizes holds the sizes of the listed manifests, runs and backup objects, by key.
-	metadataSizes map[string]int64
 
 	mu       sync.Mutex
 	progress Progress
@@ -60,25 +63,29 @@ func (r *verification) verify(ctx context.Context) (err error) {
 	if r.layout, err = r.Layout(ctx); err != nil {
 		return err
 	}
-	r.names, r.metadataSizes = map[cluster.TopicID]string{}, map[string]int64{}
+	r.names = map[cluster.TopicID]string{}
 	for _, t := range r.Topics {
 		r.names[t.ID] = t.Name
 	}
 	partitions := slices.DeleteFunc(slices.Collect(r.Catalog.Partitions()), func(tp cluster.TopicPartition) bool { return r.names[tp.Topic] == "" })
-	if err := r.list(ctx, partitions); err != nil {
-		return err
+	for _, tp := range partitions {
+		sum, _ := r.Catalog.Summary(tp)
+		r.update(func(p *Progress) { p.TotalBytes += sum.LiveBytes })
 	}
-	if err := r.forEachLiveSegment(partitions, func(_ cluster.TopicPartition, s catalog.Segment) error {
-		r.update(func(p *Progress) { p.TotalBytes += s.Object.ObjectBytes })
-		return ctx.Err()
-	}); err != nil {
-		return err
+	readers, ctx := errgroup.WithContext(ctx)
+	readers.SetLimit(concurrentObjectReadsMax)
+	err = r.checkListing(ctx, readers, partitions)
+	if err == nil {
+		err = r.checkSegments(ctx, readers, partitions)
 	}
-	return r.readAll(ctx, partitions)
+	return cmp.Or(readers.Wait(), err)
 }
 
-// list lists the store, and records the unknown objects and the sizes of manifests and backup objects.
-func (r *verification) list(ctx context.Context, partitions []cluster.TopicPartition) error {
+// checkListing lists the store, and records the unknown objects. After each partition it has that partition's
+// manifests and runs read, and likewise the backup objects.
+func (r *verification) checkListing(
+	ctx context.Context, readers *errgroup.Group, partitions []cluster.TopicPartition,
+) error {
 	prefixes := []string{r.layout.Root()}
 	if !r.WholeStore {
 		prefixes = nil
@@ -86,18 +93,36 @@ func (r *verification) list(ctx context.Context, partitions []cluster.TopicParti
 			prefixes = append(prefixes, r.layout.PartitionPrefix(tp))
 		}
 	}
+	var current cluster.TopicPartition
+	sizes := map[string]int64{}
 	_, err := r.Sweeper.CompareStoreWithCatalog(ctx, r.layout, prefixes, func(info objstore.Info, named bool) {
 		var bytes int64
-		_, kind, _ := r.layout.ParseKey(info.Key)
+		tp, kind, _ := r.layout.ParseKey(info.Key)
+		if tp != current {
+			r.checkMetadataObjects(ctx, readers, sizes)
+			current = tp
+			sizes = map[string]int64{}
+		}
 		switch _, isBackup := backup.ParseKey(r.layout, info.Key); {
 		case isBackup || named && kind != manifest.SegmentObject:
-			r.metadataSizes[info.Key], bytes = info.Bytes, info.Bytes
+			sizes[info.Key], bytes = info.Bytes, info.Bytes
 		case !named:
 			r.recordUnknownObject(ctx, info.Key)
 		}
 		r.update(func(p *Progress) { p.TotalBytes += bytes })
 	})
+	if err == nil {
+		r.checkMetadataObjects(ctx, readers, sizes)
+	}
 	return err
+}
+
+func (r *verification) checkMetadataObjects(ctx context.Context, readers *errgroup.Group, sizes map[string]int64) {
+	for key, bytes := range sizes {
+		r.startCheck(readers, bytes, func(store objstore.Store) ([]Finding, error) {
+			return r.checkMetadataObject(ctx, store, key, sizes)
+		})
+	}
 }
 
 // recordUnknownObject reports an object that is not in the catalog, unless it was added to the catalog or deleted from the
@@ -134,58 +159,69 @@ func (r *verification) finding(key string, problem Problem, detail string) Findi
 	return f
 }
 
-// forEachLiveSegment calls visit for each live segment. No catalog iterator is open during the calls.
-func (r *verification) forEachLiveSegment(partitions []cluster.TopicPartition, visit func(cluster.TopicPartition, catalog.Segment) error) error {
+func (r *verification) checkSegments(
+	ctx context.Context, readers *errgroup.Group, partitions []cluster.TopicPartition,
+) error {
 	for _, tp := range partitions {
-		_, segments, err := r.Catalog.Snapshot(tp, 0)
+		err := r.forEachLiveSegment(tp, func(s catalog.Segment) error {
+			r.startCheck(readers, s.Object.ObjectBytes, func(store objstore.Store) ([]Finding, error) {
+				return r.checkSegment(ctx, store, tp, s)
+			})
+			return ctx.Err()
+		})
 		if err != nil {
 			return err
-		}
-		for _, s := range segments {
-			if s.State != catalog.Live {
-				continue
-			}
-			if err := visit(tp, s); err != nil {
-				return err
-			}
 		}
 	}
 	return nil
 }
 
-func (r *verification) readAll(ctx context.Context, partitions []cluster.TopicPartition) error {
-	readers, ctx := errgroup.WithContext(ctx)
-	readers.SetLimit(concurrentObjectReadsMax)
-	read := func(bytes int64, check func(objstore.Store) ([]Finding, error)) error {
-		readers.Go(func() error {
-			store := &throttledStore{Store: r.Store, run: r, uncounted: bytes}
-			bad, err := check(store)
-			for _, f := range bad {
-				r.Remote.RecordFinding(f.toRemoteFinding())
+// forEachLiveSegment calls visit for each live segment below the present remote end offset, so that uploads cannot
+// keep it going. No catalog iterator is open during the calls.
+func (r *verification) forEachLiveSegment(tp cluster.TopicPartition, visit func(catalog.Segment) error) error {
+	sum, _ := r.Catalog.Summary(tp)
+	for from := cluster.Offset(0); ; {
+		var page []catalog.Segment
+		for s, err := range r.Catalog.Live(tp, from) {
+			if err != nil {
+				return err
 			}
-			if err == nil {
-				r.update(func(p *Progress) {
-					p.Objects = p.Objects + 1
-					p.Bytes = p.Bytes + store.uncounted
-					p.Bad = append(p.Bad, bad...)
-				})
+			if len(page) == segmentsPerPage || s.Base >= sum.RemoteEnd {
+				break
 			}
-			return err
-		})
-		return ctx.Err()
-	}
-	for key, bytes := range r.metadataSizes {
-		if read(bytes, func(store objstore.Store) ([]Finding, error) { return r.checkMetadataObject(ctx, store, key) }) != nil {
-			break
+			page = append(page, s)
+		}
+		for _, s := range page {
+			if err := visit(s); err != nil {
+				return err
+			}
+			from = s.End
+		}
+		if len(page) < segmentsPerPage {
+			return nil
 		}
 	}
-	err := r.forEachLiveSegment(partitions, func(tp cluster.TopicPartition, s catalog.Segment) error {
-		return read(s.Object.ObjectBytes, func(store objstore.Store) ([]Finding, error) { return r.checkSegment(ctx, store, tp, s) })
+}
+
+// startCheck waits for a free reader, and has it check one object of the given size.
+func (r *verification) startCheck(
+	readers *errgroup.Group, bytes int64, check func(objstore.Store) ([]Finding, error),
+) {
+	readers.Go(func() error {
+		store := &throttledStore{Store: r.Store, run: r, uncounted: bytes}
+		bad, err := check(store)
+		for _, f := range bad {
+			r.Remote.RecordFinding(f.toRemoteFinding())
+		}
+		if err == nil {
+			r.update(func(p *Progress) {
+				p.Objects++
+				p.Bytes += store.uncounted
+				p.Bad = append(p.Bad, bad...)
+			})
+		}
+		return err
 	})
-	if failed := readers.Wait(); failed != nil {
-		return failed
-	}
-	return err
 }
 
 // segmentID returns the id in the key of a segment object, which follows the base offset.

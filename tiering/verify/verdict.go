@@ -111,7 +111,7 @@ func (r *verification) recheck(ctx context.Context, f remotelog.Finding) (bad []
 		}
 		return r.checkSegment(ctx, store, f.Partition, segment)
 	}
-	bad, err = r.checkMetadataObject(ctx, store, f.Key)
+	bad, err = r.checkMetadataObject(ctx, store, f.Key, nil)
 	if _, kind, _ := r.layout.ParseKey(f.Key); err != nil || len(bad) > 0 || kind != manifest.RunObject {
 		return bad, err
 	}
@@ -120,5 +120,5 @@ func (r *verification) recheck(ctx context.Context, f remotelog.Finding) (bad []
 	if err != nil || len(stored) == 0 {
 		return nil, err
 	}
-	return r.checkMetadataObject(ctx, store, stored[len(stored)-1].Key)
+	return r.checkMetadataObject(ctx, store, stored[len(stored)-1].Key, nil)
 }

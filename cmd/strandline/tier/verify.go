@@ -100,7 +100,10 @@ func pollVerificationUntilDone(ctx context.Context, c *client.Flags, query url.V
 		if now.CappedAt > 0 && last.Run == "" {
 			fmt.Fprintf(bar, "Without Alter on the cluster, the runs on a broker share %s/s.\n", output.SizeText(now.CappedAt))
 		}
-		now.Bad = append(append([]verify.Finding{}, last.Bad...), now.Bad...)
+		now.Bad = append(last.Bad, now.Bad...)
+		if now.Bad == nil {
+			now.Bad = []verify.Finding{} // the JSON has a list, and never null
+		}
 		last = now
 		bar.Items.Store(now.Objects)
 		bar.Bytes.Store(now.Bytes)
