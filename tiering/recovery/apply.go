@@ -99,12 +99,8 @@ func (r *Recovery) restoreSegments(ctx context.Context, part *partitionPlan) err
 	if !ok || !part.tiered {
 		return nil
 	}
-	for _, req := range part.restoreRequests(part.segmentChain, state.LeaderEpoch) {
-		if err := r.submit(ctx, req); err != nil {
-			return err
-		}
-	}
-	return nil
+	submit := func(req request.Request) error { return r.submit(ctx, req) }
+	return part.restorationOf(part.segmentChain).run(state.LeaderEpoch, part.each, submit)
 }
 
 // RaiseCounters raises the metadata's leader epochs and next producer id above the values found in the open logs.

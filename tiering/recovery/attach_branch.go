@@ -17,7 +17,7 @@ import (
 
 // chooseBranchPoint is chooseView for a partition that will take writes. It also reads the last object's index, from which a
 // leader takes its producer state, and sets p.producer.
-func chooseBranchPoint(ctx context.Context, w manifest.Writer, p *scannedPartition, asOfMs int64) (*viewChoice, error) {
+func chooseBranchPoint(ctx context.Context, w manifest.Writer, p *loadedPartition, asOfMs int64) (*viewChoice, error) {
 	for listings := 1; ; listings++ {
 		c, err := chooseView(ctx, w, &p.storedPartition, asOfMs)
 		if err != nil || c.view == nil || len(c.view.Segments) == 0 {

@@ -10,7 +10,7 @@ import (
 	"strandline/tiering/backup"
 )
 
-// concerns reports whether an attachment covers a topic. Any topic may need the schemas.
+// concerns reports whether a request covers a topic. Any topic may need the schemas.
 func (r Request) concerns(name string, id cluster.TopicID) bool {
 	return len(r.Names) == 0 || name == cluster.SchemasTopic || isNamed(r.Names, name, id)
 }

@@ -13,14 +13,13 @@ import (
 	"strandline/metadata/access"
 	"strandline/metadata/config"
 	"strandline/tiering/backup"
-	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
 )
 
 // attachPlanner turns a sourceScan into the Plan of an attachment. It does no I/O.
 type attachPlanner struct {
 	*planner
-	choices                      map[cluster.TopicPartition]*viewChoice
+	choices                      map[cluster.TopicPartition]*plannedChoice
 	deletedHere, deletedAtSource map[cluster.TopicID]bool
 }
 
@@ -59,11 +58,11 @@ func newAttachPlan(v *sourceScan, r Request, b config.Broker, store objstore.Loc
 }
 
 // choice returns what was chosen for a partition. One without objects gets an empty choice.
-func (p *attachPlanner) choice(tp cluster.TopicPartition) *viewChoice {
+func (p *attachPlanner) choice(tp cluster.TopicPartition) *plannedChoice {
 	if c := p.choices[tp]; c != nil {
 		return c
 	}
-	return &viewChoice{}
+	return &plannedChoice{}
 }
 
 func (p *attachPlanner) planAttachedTopic(t *foundTopic) {
@@ -100,19 +99,14 @@ func (p *attachPlanner) planAttachedPartition(t *foundTopic, tp cluster.TopicPar
 	if c.final != nil {
 		out.View.SourceStart = max(out.View.SourceStart, c.final.RemoteEnd)
 	}
-	if v := c.view; v != nil {
-		epoch = max(epoch, v.lastEpoch())
-		out.Start, out.End = v.Start, v.End
-		out.Objects, out.Bytes = int64(len(v.Segments)), segmentChain{segments: v.Segments}.bytes()
-		out.View.ManifestMs = v.Manifest.CreatedMs
-		for _, s := range v.Segments {
-			out.View.NewestMs = max(out.View.NewestMs, s.Object.MaxTimestamp)
-			// A recovery extends a segment backwards over the offsets that it has lost.
-			if base, _ := manifest.SegmentBase(s.Key); base > max(s.Base, v.Start) {
-				p.warn(newFinding("source-has-lost-records", t.Name), "the source lost offsets %d to %d of %s-%d in a recovery; consumers skip them here too",
-					max(s.Base, v.Start), base-1, t.Name, tp.Partition)
-			}
-		}
+	if c.view != nil {
+		epoch = max(epoch, c.lastEpoch)
+		out.describeView(c.view, c.segmentTotals)
+	}
+	for _, gone := range c.lostAtSource {
+		p.warn(newFinding("source-has-lost-records", t.Name),
+			"the source lost offsets %d to %d of %s-%d in a recovery; consumers skip them here too",
+			gone.From, gone.To-1, t.Name, tp.Partition)
 	}
 	p.counters.LeaderEpochs[tp] = epoch + leaderEpochGap // above every served batch (A5)
 	if c.lost != nil {
@@ -124,7 +118,7 @@ func (p *attachPlanner) planAttachedPartition(t *foundTopic, tp cluster.TopicPar
 	return out
 }
 
-func (p *attachPlanner) reportLostPartition(t *foundTopic, partition int32, c *viewChoice) {
+func (p *attachPlanner) reportLostPartition(t *foundTopic, partition int32, c *plannedChoice) {
 	asOf := p.asOfFor(t.Name)
 	if asOf == 0 {
 		p.addLoss(newFinding("records-are-lost", t.Name), "%s-%d cannot be served: %v", t.Name, partition, c.lost)
@@ -143,7 +137,7 @@ func (p *attachPlanner) reportLostPartition(t *foundTopic, partition int32, c *v
 }
 
 // reportOffsetsInNeither warns of the offsets between the view's end and the source's present start.
-func (p *attachPlanner) reportOffsetsInNeither(t *foundTopic, c *viewChoice, out *PlanPartition) {
+func (p *attachPlanner) reportOffsetsInNeither(t *foundTopic, c *plannedChoice, out *PlanPartition) {
 	missing := &MissingOffsets{From: out.End, To: out.View.SourceStart}
 	remedy := "no manifest has them"
 	if c.lost != nil {
@@ -203,12 +197,7 @@ func (p *attachPlanner) hasUnlistedObjects(part *scannedPartition) bool {
 	if c.lost != nil || c.final != nil || c.present != nil && c.present.RemoteEnd > c.end() {
 		return false
 	}
-	for key := range part.sizes {
-		if base, isSegment := manifest.SegmentBase(key); isSegment && base >= c.end() {
-			return true
-		}
-	}
-	return false
+	return c.objectsFollow
 }
 
 // reportEarliestUsableTime names the first time at which every lost partition can be served, if there is one.

@@ -15,8 +15,9 @@ import (
 func (s *sourceStore) plan(t *testing.T, asOfMs int64) (_ *Plan, warnings string) {
 	source, here := newWorld(t, "source", 1, nil), newWorld(t, "here", 1, nil)
 	source.create("t", 1, nil)
-	scan := &sourceScan{storeScan: here.survey(source), choices: map[cluster.TopicPartition]*viewChoice{s.tp: s.choose(asOfMs)}}
-	scan.partition(s.tp).sizes = s.listing().sizes
+	choices := map[cluster.TopicPartition]*plannedChoice{s.tp: s.choose(asOfMs).condense(s.listing().sizes)}
+	scan := &sourceScan{storeScan: here.survey(source), choices: choices}
+	scan.partition(s.tp)
 	p := newAttachPlan(scan, Request{Attach: true, AsOfMs: asOfMs}, here.broker, objstore.Location{})
 	return &p.plan, strings.Join(p.plan.Warnings, "\n")
 }

@@ -59,76 +59,69 @@ func (s *Service) runAttach(ctx context.Context, j *job) (*Plan, error) {
 // sourceScan holds the input of an attachment's plan.
 type sourceScan struct {
 	*storeScan
-	choices     map[cluster.TopicPartition]*viewChoice
+	choices     map[cluster.TopicPartition]*plannedChoice
 	deletedHere map[cluster.TopicID]bool
 }
 
 // scanSource reads the source's backups, and chooses a manifest for each partition that the request may concern.
 func (s *Service) scanSource(ctx context.Context, j *job, owner location.Owner) (*sourceScan, error) {
-	j.beginStep("listing the store", 0)
-	w := s.writer(owner)
-	v := &sourceScan{storeScan: s.newStoreScan(owner), choices: map[cluster.TopicPartition]*viewChoice{}, deletedHere: map[cluster.TopicID]bool{}}
-	both, bothCtx := errgroup.WithContext(ctx)
-	both.Go(func() error { return v.list(bothCtx, w, j) })
-	both.Go(func() (err error) {
-		v.backups, err = backup.Read(bothCtx, w.Store, w.Layout)
-		return err
-	})
-	if err := both.Wait(); err != nil {
+	scan, err := s.beginScan(ctx, j, owner)
+	if err != nil {
 		return nil, err
 	}
-	v.img, v.now = s.cfg.Metadata.Image(), s.cfg.Now()
-	for _, d := range s.cfg.Metadata.Catalog().DeletedTopics() {
+	v := &sourceScan{
+		storeScan:   scan,
+		choices:     map[cluster.TopicPartition]*plannedChoice{},
+		deletedHere: map[cluster.TopicID]bool{},
+	}
+	if err := v.chooseViews(ctx, s.writer(j, owner), j.Request); err != nil {
+		return nil, err
+	}
+	s.takeMetadata(scan)
+	for _, d := range v.deleted {
 		v.deletedHere[d.Topic] = true
 	}
-	j.beginStep("reading manifests", 0)
-	return v, v.chooseViews(ctx, w, j)
+	v.deleted = nil // the planner would take them for deletions at the source
+	return v, nil
 }
 
-func (v *sourceScan) chooseViews(ctx context.Context, w manifest.Writer, j *job) error {
-	names := map[cluster.TopicID]string{}
-	if snapshot := v.latestSnapshot(); snapshot != nil {
-		for _, t := range snapshot.Topics {
-			names[cluster.TopicID(t.ID)] = t.Name
-		}
+func (v *sourceScan) chooseViews(ctx context.Context, w manifest.Writer, r Request) error {
+	prefixes, err := v.searchPrefixes(ctx, w, r, v.latestSnapshot())
+	if err != nil {
+		return err
 	}
+	known := v.knownTopics(v.latestSnapshot())
 	var mu sync.Mutex
-	reads, ctx := errgroup.WithContext(ctx)
-	reads.SetLimit(concurrentPartitionsMax)
-	for id, partitions := range v.topics {
-		name, known := names[id]
-		if known && !j.concerns(name, id) {
-			continue
+	read := func(ctx context.Context, p *loadedPartition) error {
+		name := known[p.tp.Topic].name
+		c, err := r.chooseStart(ctx, w, p, name)
+		if err == nil && c.present != nil && r.asOfFor(c.present.TopicName) != r.asOfFor(name) {
+			c, err = r.chooseStart(ctx, w, p, c.present.TopicName) // the snapshot lacks the schemas
 		}
-		for _, p := range partitions {
-			reads.Go(func() error {
-				defer j.advance(0, 0)
-				c, err := j.chooseStart(ctx, w, p, name)
-				if err == nil && c.present != nil && j.asOfFor(c.present.TopicName) != j.asOfFor(name) { // the snapshot lacks the schemas
-					c, err = j.chooseStart(ctx, w, p, c.present.TopicName)
-				}
-				if err != nil {
-					return err
-				}
-				p.manifest, p.final = c.present, c.final
-				if c.view != nil {
-					p.start, p.end = c.view.Start, c.view.End
-					if p.manifest == nil {
-						p.manifest = c.view.Manifest
-					}
-				}
-				mu.Lock()
-				defer mu.Unlock()
-				v.choices[p.tp] = c
-				return nil
-			})
+		if err != nil {
+			return err
 		}
+		p.manifest, p.final = c.present, c.final
+		if c.view != nil {
+			p.start, p.end = c.view.Start, c.view.End
+			if p.manifest == nil {
+				p.manifest = c.view.Manifest
+			}
+		}
+		v.add(p.condense())
+		planned := c.condense(p.sizes)
+		mu.Lock()
+		defer mu.Unlock()
+		v.choices[p.tp] = planned
+		return nil
 	}
-	return reads.Wait()
+	return newPartitionWalk(w, read).run(ctx, prefixes)
 }
 
 // chooseStart selects the manifest with which a partition of the named topic begins here.
-func (r Request) chooseStart(ctx context.Context, w manifest.Writer, p *scannedPartition, topic string) (*viewChoice, error) {
+func (r Request) chooseStart(
+	ctx context.Context, w manifest.Writer, p *loadedPartition, topic string,
+) (*viewChoice, error) {
 	if r.Writable {
 		return chooseBranchPoint(ctx, w, p, r.asOfFor(topic))
 	}
@@ -176,11 +169,17 @@ func (s *Service) applyAttachment(ctx context.Context, j *job, p *attachPlanner)
 	s.hook("attach.created")
 	work, workCtx := errgroup.WithContext(ctx)
 	work.SetLimit(concurrentPartitionsMax)
-	for _, t := range p.topics {
+	loaded := newLoadLimit(loadedObjectsMax)
+	for i, t := range p.topics {
 		for n := range t.Partitions {
 			work.Go(func() error {
-				tp := cluster.TopicPartition{Topic: t.ID, Partition: n}
-				if err := s.attachPartition(workCtx, j, tp, p.choice(tp), p.modeFor(t.Name)); err != nil {
+				part := &p.plan.Topics[i].Partitions[n]
+				release, err := loaded.reserve(workCtx, part.Objects)
+				if err != nil {
+					return err
+				}
+				defer release()
+				if err := s.attachPartition(workCtx, j, p, t, part); err != nil {
 					return fmt.Errorf("%s-%d: %w", t.Name, n, err)
 				}
 				return nil
@@ -197,29 +196,4 @@ func (s *Service) applyAttachment(ctx context.Context, j *job, p *attachPlanner)
 	}
 	s.cfg.Logger.Info("topics were attached", "store", p.plan.Store, "mode", p.plan.Mode, "topics", len(p.topics), "groups", p.plan.Groups, "losses", len(p.plan.Lost))
 	return s.cfg.CatchUp(ctx)
-}
-
-func (s *Service) attachPartition(ctx context.Context, j *job, tp cluster.TopicPartition, c *viewChoice, mode config.AttachMode) error {
-	retriable := func(err error) bool {
-		return isControllerChange(err) || errors.Is(err, request.ErrInvalidSegmentState) || errors.Is(err, request.ErrFencedLeaderEpoch)
-	}
-	err := retry(ctx, retriable, func(ctx context.Context) error {
-		sum, _ := s.cfg.Metadata.Catalog().Summary(tp)
-		view := c.view
-		if view == nil && mode == config.AttachFollowed {
-			return nil
-		} else if view == nil { // an interrupted run may have listed a part of what is lost now
-			view = &View{Start: sum.RemoteEnd, End: sum.RemoteEnd}
-		}
-		_, err := AdoptView(ctx, s.cfg.Store, s.cfg.Metadata, tp, sum.Generation, view)
-		if retriable(err) {
-			_ = s.cfg.CatchUp(ctx) // if this fails, the next attempt does too
-		}
-		return err
-	})
-	if err == nil && c.view != nil {
-		j.advance(int64(len(c.view.Segments)), segmentChain{segments: c.view.Segments}.bytes())
-	}
-	s.hook("attach.partition")
-	return err
 }

@@ -26,11 +26,14 @@ type segmentChain struct {
 	lost      []locallog.MissingRange
 }
 
-func (c segmentChain) bytes() (n int64) {
+// each is the chain's segmentSource.
+func (c segmentChain) each(add func(request.RestoredSegment) error) error {
 	for _, s := range c.segments {
-		n += s.Object.ObjectBytes
+		if err := add(s); err != nil {
+			return err
+		}
 	}
-	return n
+	return nil
 }
 
 // buildSegmentChain selects the candidate objects that extend the catalog from its remote end offset. localBases are the
@@ -46,6 +49,7 @@ func buildSegmentChain(sum catalog.Summary, start cluster.Offset, localBases []c
 	slices.SortFunc(found, func(a, b candidateSegment) int {
 		return cmp.Or(cmp.Compare(a.Base, b.Base), cmp.Compare(b.rank, a.rank))
 	})
+	c.segments = slices.Grow(c.segments, len(found))
 	end, epoch := sum.RemoteEnd, sum.LastEpoch
 	for _, s := range found {
 		if s.Base < end || s.End <= start || s.Object.FirstEpoch < epoch {

@@ -135,10 +135,8 @@ func (t *foundTopic) mergePartitions(l manifest.Layout, partitions map[int32]*sc
 		t.Name = cmp.Or(t.Name, p.name)
 		t.Partitions = max(t.Partitions, n+1)
 		t.ahead = t.ahead || p.ahead
-		for _, c := range p.found {
-			if c.rank != inManifestRank && !t.described {
-				t.seenMs = max(t.seenMs, c.rank)
-			}
+		if !t.described {
+			t.seenMs = max(t.seenMs, p.uploadedMs)
 		}
 		if m := p.final; m != nil {
 			t.Name = m.TopicName

@@ -3,6 +3,7 @@
 //
 // Service is `strandline tier recover`, on a running broker. It scans the store, makes
 // a plan without I/O (planner.go and the files that it calls), and carries it out.
+// scope.go decides which prefixes to list, and listing.go walks them partition by partition.
 //
 // Service is also `strandline tier attach` (attach_*.go), a recovery without the takeover. It reads a View
 // from one manifest alone (view*.go), as tiering/attach does to follow. That package defines A1 to A8.
@@ -59,6 +60,9 @@
 //     rewrite was read whole, and the partition has lost nothing.
 //   - V14 The store is outside input. An object with impossible content counts as damaged, or
 //     stops the plan, and is named. The decoders have most of the checks, and outside.go the rest.
+//   - V15 A Service has the objects of only a few partitions in memory. A plan keeps totals, the
+//     chosen manifest's version, and the objects that differ from it. Carrying it out reads that
+//     manifest again, and stops if it is gone. Only an attachment may then take a later one.
 //
 // Goroutines: a Checkpointer and a Guard have one until Close. Run has a bounded number that end
 // with it, and so has each run of a Service.

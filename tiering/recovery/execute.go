@@ -33,8 +33,12 @@ const (
 	offsetsPerCommit = 200
 )
 
-func (s *Service) writer(owner location.Owner) manifest.Writer {
-	return manifest.Writer{Store: s.cfg.Store, Layout: manifest.Layout{Store: s.cfg.Store.Location(), Location: owner.LocationID}}
+// writer returns a job's access to the store.
+func (s *Service) writer(j *job, owner location.Owner) manifest.Writer {
+	return manifest.Writer{
+		Store:  reportingStore{s.cfg.Store, j},
+		Layout: manifest.Layout{Store: s.cfg.Store.Location(), Location: owner.LocationID},
+	}
 }
 
 func (s *Service) hook(step string) {
@@ -142,7 +146,7 @@ func (s *Service) apply(ctx context.Context, j *job, p *planner) error {
 	var total int64
 	for _, t := range p.topics {
 		for _, part := range p.storeScan.topics[t.ID] {
-			total += part.bytes()
+			total += part.bytes
 		}
 	}
 	j.beginStep("restoring", total)
@@ -203,9 +207,17 @@ func (s *Service) restoreTopics(ctx context.Context, j *job, p *planner) error {
 	s.hook("created")
 	work, workCtx := errgroup.WithContext(ctx)
 	work.SetLimit(concurrentPartitionsMax)
+	// Few large partitions go at a time, and in order, so that the catalog's lookups stay in its cache.
+	limit := newLoadLimit(loadedObjectsMax)
 	for _, t := range p.topics {
-		for _, part := range p.storeScan.topics[t.ID] {
+		for n := range t.Partitions {
+			part := p.storeScan.topics[t.ID][n]
 			work.Go(func() error {
+				release, err := limit.reserve(workCtx, part.objects)
+				if err != nil {
+					return err
+				}
+				defer release()
 				if err := s.restorePartition(workCtx, j, p, t, part); err != nil {
 					return fmt.Errorf("%s-%d: %w", t.Name, part.tp.Partition, err)
 				}
@@ -278,14 +290,19 @@ func (s *Service) restorePartition(ctx context.Context, j *job, p *planner, t *f
 	if !ok {
 		return errors.New("the topic was deleted")
 	}
-	for _, req := range part.restoreRequests(part.segmentChain, state.LeaderEpoch) {
+	w := s.writer(j, p.owner)
+	segments := func(add func(request.RestoredSegment) error) error { return part.chain.replay(ctx, w, add) }
+	submit := func(req request.Request) error {
 		if _, err := s.submit(ctx, req); err != nil {
 			return err
 		}
 		restored, _ := req.(request.RestoreSegments)
-		for _, seg := range restored.Segments {
-			j.advance(1, seg.Object.ObjectBytes)
-		}
+		done := totalsOf(restored.Segments)
+		j.advance(done.objects, done.bytes)
+		return nil
+	}
+	if err := part.restoration.run(state.LeaderEpoch, segments, submit); err != nil {
+		return err
 	}
 	s.hook("partition")
 	if t.deletedMs == 0 && part.final == nil && len(part.lost) == 0 {
@@ -294,13 +311,14 @@ func (s *Service) restorePartition(ctx context.Context, j *job, p *planner, t *f
 	retriable := func(err error) bool {
 		return errors.Is(err, location.ErrClaimUncertain) || errors.Is(err, objstore.ErrNotFound)
 	}
-	return retry(ctx, retriable, func(ctx context.Context) error {
+	return retry(ctx, retriable, func(attempt context.Context) error {
 		j.advance(0, 0)
-		if _, err := s.cfg.Ownership.Check(ctx); err != nil {
+		if _, err := s.cfg.Ownership.Check(attempt); err != nil {
 			return err
 		}
+		// A long manifest may take longer than an attempt. The store bounds each of its requests.
 		return s.cfg.Ownership.WhileOwner(ctx, func(ctx context.Context) error {
-			return s.correctManifests(ctx, s.writer(p.owner), t, part, state.LeaderEpoch)
+			return s.correctManifests(ctx, w, t, part, state.LeaderEpoch)
 		})
 	})
 }
@@ -311,7 +329,7 @@ func (s *Service) correctManifests(ctx context.Context, w manifest.Writer, t *fo
 	if err := removeDeletionMarkerManifests(ctx, w, part.tp); err != nil || len(part.lost) == 0 {
 		return err
 	}
-	if err := s.cfg.CatchUp(ctx); err != nil {
+	if err := retry(ctx, alwaysRetriable, s.cfg.CatchUp); err != nil {
 		return err
 	}
 	known := s.cfg.Metadata.Catalog()

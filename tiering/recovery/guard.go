@@ -19,7 +19,6 @@ import (
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 	"strandline/internal/peer"
-	"strandline/metadata/catalog"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
 	"strandline/metadata/watch"
@@ -306,17 +305,11 @@ func (g *Guard) compareAll(ctx context.Context, due []guardedPartition) {
 
 // compare reports whether a partition's objects are newer than its metadata, using the same logic as `tier recover`.
 func (g *Guard) compare(ctx context.Context, w manifest.Writer, tp cluster.TopicPartition) (ahead bool, _ error) {
-	p := scannedPartition{storedPartition: storedPartition{tp: tp, summary: catalog.NewSummary(), sizes: map[string]int64{}, found: map[string]candidateSegment{}}}
 	// List first and catch up afterwards. In the other order, an ordinary upload in between would be in the listing but not
 	// in the catalog, and the store would seem to be ahead.
-	for info, err := range w.Store.List(ctx, w.Layout.PartitionPrefix(tp), "") {
-		if err != nil {
-			return false, err
-		}
-		p.sizes[info.Key] = info.Bytes
-	}
-	if len(p.sizes) == 0 {
-		return false, nil
+	p, err := listPartition(ctx, w, tp)
+	if err != nil || len(p.sizes) == 0 {
+		return false, err
 	}
 	catching, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
@@ -330,7 +323,7 @@ func (g *Guard) compare(ctx context.Context, w manifest.Writer, tp cluster.Topic
 	if err := p.readManifests(ctx, w); err != nil || p.summary.Importing() {
 		return false, err
 	}
-	err := p.readObjects(ctx, w, known)
+	err = p.readObjects(ctx, w, known)
 	return p.ahead, err
 }
 

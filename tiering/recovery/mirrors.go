@@ -38,12 +38,8 @@ func (p *planner) lowerMirrorSyncedTime(t *foundTopic, configs map[string]string
 		return
 	}
 	for n := range t.Partitions {
-		if segments := p.partition(cluster.TopicPartition{Topic: t.ID, Partition: n}).segments; len(segments) > 0 {
-			var latest int64
-			for _, s := range segments {
-				latest = max(latest, s.Object.MaxTimestamp)
-			}
-			synced = min(synced, latest)
+		if part := p.partition(cluster.TopicPartition{Topic: t.ID, Partition: n}); part.objects > 0 {
+			synced = min(synced, max(part.newestMs, 0))
 		}
 	}
 	configs[config.MirrorSyncedKey] = strconv.FormatInt(synced, 10)

@@ -3,7 +3,6 @@ package recovery
 import (
 	"fmt"
 	"maps"
-	"slices"
 	"strings"
 	"time"
 
@@ -13,7 +12,6 @@ import (
 	"strandline/metadata/access"
 	"strandline/metadata/config"
 	"strandline/metadata/request"
-	"strandline/tiering/manifest"
 )
 
 // Request is what the operator asks of `tier recover` or `tier attach`.
@@ -188,7 +186,7 @@ func (p *planner) planTopic(t *foundTopic) {
 
 func (p *planner) planPartition(t *foundTopic, part *scannedPartition) PlanPartition {
 	n := part.tp.Partition
-	epoch := max(part.leaderEpoch(part.segments), part.summary.LastEpoch, t.deletedEpoch)
+	epoch := max(part.epoch, part.summary.LastEpoch, t.deletedEpoch)
 	if t.saved != nil {
 		epoch = max(epoch, t.saved.LeaderEpoch)
 	}
@@ -204,20 +202,9 @@ func (p *planner) planPartition(t *foundTopic, part *scannedPartition) PlanParti
 		p.warn(newFinding("upload-had-not-finished", t.Name), "%s-%d ends at offset %d, where an upload had not finished; %d later objects are left out", t.Name, n, part.end, part.skippedObjects)
 	}
 	for _, gone := range part.lost {
-		keys := slices.DeleteFunc(part.missingKeys(), func(key string) bool {
-			base, _ := manifest.SegmentBase(key)
-			return base >= gone.To || part.found[key].End <= gone.From
-		})
-		cause := "no intact manifest or upload has them"
-		if len(keys) > 0 {
-			cause = "missing or damaged: " + strings.Join(keys, " ")
-		} else if !part.manifestDamaged && gone.From >= max(part.manifestEnd(), part.unusableEnd) {
-			cause = "they were deleted, or their object is missing"
-		}
-		p.addLostRecords(LostRecords{t.Name, n, gone.From, gone.To}, cause)
+		p.addLostRecords(LostRecords{t.Name, n, gone.From, gone.To}, gone.cause)
 	}
-	out := PlanPartition{Partition: n, Start: part.start, End: part.end, Objects: int64(len(part.segments))}
-	out.Bytes = part.bytes()
+	out := PlanPartition{Partition: n, Start: part.start, End: part.end, Objects: part.objects, Bytes: part.bytes}
 	if t.deletedMs != 0 {
 		// A deleted topic's catalog still has its objects.
 		out.Objects, out.Bytes = out.Objects+part.summary.LiveCount, out.Bytes+part.summary.LiveBytes

@@ -37,14 +37,14 @@ func (s *storedPartition) manifestEnd() cluster.Offset {
 // An offset gap is reported as lost, and the objects after it are still restored. The exception is a gap beyond the
 // manifest's end that is followed only by parallel uploads (manifest.IsOverlappingUpload). Those uploads were still
 // waiting for the missing upload to finish, so the log ends at the gap.
-func (p *scannedPartition) buildSegmentChain() recoveredChain {
+func (p *loadedPartition) buildSegmentChain() recoveredChain {
 	start, promised := p.summary.LogStart, p.manifestEnd()
 	if p.manifest != nil {
 		start = max(start, p.manifest.LogStart)
 	} else if first, ok := p.firstBase(); ok && p.summary.LiveCount == 0 {
 		start = max(start, first)
 	}
-	var usable []candidateSegment
+	usable := make([]candidateSegment, 0, len(p.found))
 	for key, c := range p.found {
 		// Skip an object that a former owner finished uploading after a takeover: its epoch is far below the manifest's.
 		superseded := c.rank != inManifestRank && p.manifest != nil && c.LeaderEpoch+leaderEpochGap/2 < p.manifest.WriterEpoch()

@@ -36,7 +36,7 @@ func TestLinkWithoutALocalLog(t *testing.T) {
 		"only rewritten objects":             {"rr", true, 0, "0-0 lost [{0 20}]"},
 		"an upload from before a recovery":   {"nu", false, leaderEpochGap, "0-10 lost []"},
 	} {
-		p := scannedPartition{manifestDamaged: c.damaged}
+		p := loadedPartition{manifestDamaged: c.damaged}
 		p.summary, p.sizes, p.found = catalog.NewSummary(), map[string]int64{}, map[string]candidateSegment{}
 		for i, kind := range c.objects {
 			var o candidateSegment

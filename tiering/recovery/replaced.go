@@ -30,7 +30,9 @@ type unlistedObjects struct {
 
 // classifyUnreferencedObjects finds the unreferenced objects that compaction has replaced. If thorough is set, it
 // verifies each replacement in full before it marks the objects that it covers for deletion.
-func (p *scannedPartition) classifyUnreferencedObjects(ctx context.Context, w manifest.Writer, known watch.Catalog, thorough bool, onProgress func()) error {
+func (p *loadedPartition) classifyUnreferencedObjects(
+	ctx context.Context, w manifest.Writer, known watch.Catalog, thorough bool, onProgress func(),
+) error {
 	unnamed := maps.Clone(p.sizes)
 	for _, s := range p.segments {
 		delete(unnamed, s.Key)
@@ -40,6 +42,7 @@ func (p *scannedPartition) classifyUnreferencedObjects(ctx context.Context, w ma
 			return err
 		}
 		delete(unnamed, s.Key)
+		onProgress()
 	}
 	under := map[int][]string{} // keys of the covered objects, by the index of their rewrite in p.segments
 	for _, key := range slices.Sorted(maps.Keys(unnamed)) {
@@ -80,7 +83,9 @@ func drain[T any](all iter.Seq2[T, error], onProgress func()) error {
 	return nil
 }
 
-func (p *scannedPartition) collectReplaced(ctx context.Context, w manifest.Writer, rewrite *segmentobject.Index, keys []string, onProgress func()) error {
+func (p *loadedPartition) collectReplaced(
+	ctx context.Context, w manifest.Writer, rewrite *segmentobject.Index, keys []string, onProgress func(),
+) error {
 	epochs := leaderepoch.FromEntries(rewrite.Epochs())
 	for _, key := range keys {
 		if len(p.replaced) == replacedObjectsMax {

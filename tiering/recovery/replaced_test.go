@@ -41,7 +41,13 @@ func TestOnlyALaterRewriteOfTheSameRecordsReplacesAnObject(t *testing.T) {
 func TestNoRestoredOffsetLiesPastTheEnd(t *testing.T) {
 	s := storedPartition{replacesCatalog: true, manifest: &manifest.Manifest{Generation: 2, Floor: 30}}
 	kept := request.RestoredSegment{SegmentSpan: request.SegmentSpan{End: 10}, FilteredAt: 30}
-	restore := s.restoreRequests(segmentChain{segments: []request.RestoredSegment{kept}}, 1)[0].(request.RestoreSegments)
+	chain := segmentChain{segments: []request.RestoredSegment{kept}}
+	var requests []request.Request
+	require.NoError(t, s.restorationOf(chain).run(1, chain.each, func(r request.Request) error {
+		requests = append(requests, r)
+		return nil
+	}))
+	restore := requests[0].(request.RestoreSegments)
 	require.Equal(t, cluster.Offset(10), restore.Floor)
 	require.Equal(t, cluster.Offset(10), restore.Segments[0].FilteredAt)
 }

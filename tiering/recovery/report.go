@@ -30,6 +30,9 @@ type Progress struct {
 	Step  string `json:"step,omitempty"`
 	// Moves is a counter that rises whenever the recovery makes progress.
 	Moves int64 `json:"moves"`
+	// ListedObjects and ListedBytes count what the latest plan has listed in the store.
+	ListedObjects int64 `json:"listedObjects"`
+	ListedBytes   int64 `json:"listedBytes"`
 	// Objects and Bytes count what is restored, of TotalBytes.
 	Objects    int64  `json:"objects"`
 	Bytes      int64  `json:"bytes"`

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math"
 	"slices"
+	"strings"
 
 	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
@@ -66,14 +67,41 @@ func (s *storedPartition) addManifestSegments(ctx context.Context, w manifest.Wr
 			return err
 		}
 		if seg.Base >= s.summary.RemoteEnd {
-			key := w.Layout.Relocate(seg.Key)
-			span := request.SegmentSpan{ID: seg.ID, Base: seg.Base, End: seg.End, LeaderEpoch: seg.LeaderEpoch, Location: w.Layout.Location, Key: key}
-			s.found[key] = candidateSegment{request.RestoredSegment{
-				SegmentSpan: span, Object: seg.Object, FilteredAt: seg.FilteredAt, Generation: seg.Generation, UploadedMs: seg.UploadedMs,
-			}, inManifestRank}
+			restored := segmentToRestore(w.Layout, seg)
+			s.found[restored.Key] = candidateSegment{restored, inManifestRank}
 		}
 	}
 	return nil
+}
+
+// segmentToRestore converts a manifest's entry.
+func segmentToRestore(l manifest.Layout, seg manifest.Segment) request.RestoredSegment {
+	return request.RestoredSegment{
+		SegmentSpan: request.SegmentSpan{
+			ID:          seg.ID,
+			Base:        seg.Base,
+			End:         seg.End,
+			LeaderEpoch: seg.LeaderEpoch,
+			Location:    l.Location,
+			Key:         l.Relocate(seg.Key),
+		},
+		Object:     seg.Object,
+		FilteredAt: seg.FilteredAt,
+		Generation: seg.Generation,
+		UploadedMs: seg.UploadedMs,
+	}
+}
+
+// manifestKeys returns the keys of the listed manifests, the oldest first.
+func (s *storedPartition) manifestKeys(l manifest.Layout) (keys []string) {
+	prefix := l.ManifestPrefix(s.tp)
+	for key := range s.sizes {
+		if strings.HasPrefix(key, prefix) {
+			keys = append(keys, key)
+		}
+	}
+	slices.Sort(keys)
+	return keys
 }
 
 // inManifestRank is the candidateSegment.rank of an object listed in a manifest, which wins over all unlisted objects.
@@ -126,32 +154,4 @@ func (s *storedPartition) leaderEpoch(segments []request.RestoredSegment) (highe
 		highest = max(highest, seg.LeaderEpoch, seg.Object.LastEpoch)
 	}
 	return highest
-}
-
-// restoreRequests returns, in order, the controller requests that put a chain of segments into the catalog.
-func (s *storedPartition) restoreRequests(c segmentChain, epoch cluster.LeaderEpoch) []request.Request {
-	restore := request.RestoreSegments{Partition: s.tp, Generation: s.summary.Generation, Floor: s.summary.Floor, Replaced: s.replaced}
-	if s.replacesCatalog {
-		// Replicas serve offsets below Floor only from the store, so Floor must not exceed the restored segments,
-		// even if some are lost.
-		restore.Generation, restore.Floor = s.manifest.Generation, min(s.manifest.Floor, c.start)
-		if n := len(c.segments); n > 0 {
-			restore.Floor = min(s.manifest.Floor, c.segments[n-1].End)
-		}
-	}
-	segments := slices.Clone(c.segments)
-	for i := range segments {
-		// Cap FilteredAt at the recovered end offset: new records will reuse the lost offsets that compaction had already seen.
-		segments[i].FilteredAt = min(segments[i].FilteredAt, segments[len(segments)-1].End)
-	}
-	var all []request.Request
-	for i := 0; i < len(segments) || i == 0 && s.replacesCatalog; i += segmentsPerRequest {
-		restore.Segments = segments[i:min(i+segmentsPerRequest, len(segments))]
-		all, restore.Replaced = append(all, restore), nil
-	}
-	advance := request.AdvanceLogStart{Partition: s.tp, LeaderEpoch: epoch, Offset: c.start, BatchBase: c.batchBase}
-	if s.replacesCatalog {
-		return append(all, advance)
-	}
-	return append([]request.Request{advance}, all...)
 }

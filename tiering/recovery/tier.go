@@ -155,6 +155,7 @@ func (r *Recovery) scanPartition(ctx context.Context, w manifest.Writer, part *p
 			r.cfg.Logger.Warn("the repair skips a damaged or missing object", "err", err)
 		}
 		part.sizes, part.found = nil, nil
+		part.manifest = headerOf(part.manifest)
 	}()
 	if err := r.readManifest(ctx, w, part); err != nil {
 		return err

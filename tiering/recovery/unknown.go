@@ -11,12 +11,8 @@ import (
 	"strandline/tiering/segmentobject"
 )
 
-const (
-	// unknownTopicSearchTimeout bounds the search for unknown topics, which only produces warnings.
-	unknownTopicSearchTimeout = 10 * time.Second
-	// keysPerListPage is the number of keys in one LIST page. After that many keys of one partition, the search skips to the next.
-	keysPerListPage = 1000
-)
+// unknownTopicSearchTimeout bounds the search for unknown topics, which only produces warnings.
+const unknownTopicSearchTimeout = 10 * time.Second
 
 // reportUnknownTopics warns of each topic that has segments in the store and that the
 // repaired metadata does not know. It is not restored: it may belong to a copy of
@@ -37,31 +33,13 @@ func (r *Recovery) reportUnknownTopics(ctx context.Context, store objstore.Store
 	for _, t := range r.cfg.Metadata.Catalog().DeletedTopics() {
 		settled[t.Topic] = true
 	}
-	for after, more := "", true; more; {
-		more = false
-		last, keys := cluster.TopicPartition{}, 0
-		for info, err := range store.List(ctx, w.Layout.Root(), after) {
-			if err != nil {
-				return err
-			}
-			tp, kind, _ := w.Layout.ParseKey(info.Key)
-			if kind != manifest.SegmentObject {
-				continue
-			}
-			if !settled[tp.Topic] {
-				settled[tp.Topic] = true
-				r.reportUnknownTopic(ctx, w, tp, info)
-			}
-			if tp != last {
-				last, keys = tp, 0
-			}
-			if keys++; keys == keysPerListPage {
-				after, more = w.Layout.PartitionPrefix(tp)+"~", true
-				break
-			}
+	return skimPartitions(ctx, w, w.Layout.Root(), func(tp cluster.TopicPartition, first objstore.Info) {
+		// A partition's segments sort before its other objects.
+		if _, isSegment := manifest.SegmentBase(first.Key); isSegment && !settled[tp.Topic] {
+			settled[tp.Topic] = true
+			r.reportUnknownTopic(ctx, w, tp, first)
 		}
-	}
-	return nil
+	})
 }
 
 func (r *Recovery) reportUnknownTopic(ctx context.Context, w manifest.Writer, tp cluster.TopicPartition, segment objstore.Info) {

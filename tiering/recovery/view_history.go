@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"sort"
 
@@ -61,7 +60,7 @@ func isUnreadable(err error) bool {
 // source deletes manifests at any moment, so an absence counts only once another listing agrees.
 func chooseView(ctx context.Context, w manifest.Writer, p *storedPartition, asOfMs int64) (*viewChoice, error) {
 	h := &history{w: w, sizes: p.sizes, read: map[string]*manifest.Manifest{}, damage: map[string]error{}}
-	for _, key := range slices.Sorted(maps.Keys(p.sizes)) {
+	for _, key := range p.manifestKeys(w.Layout) {
 		if version, ok := w.Layout.ParseManifestKey(p.tp, key); ok {
 			h.listed = append(h.listed, manifest.ListedManifest{Key: key, Version: version})
 		}

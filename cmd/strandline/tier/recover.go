@@ -139,6 +139,9 @@ func pollRecoveryUntilDone(ctx context.Context, c *client.Flags, r recovery.Requ
 			said[now.Step] = true
 			fmt.Fprintln(bar, now.Step)
 		}
+		if now.TotalBytes == 0 { // the run is still planning
+			now.Objects, now.Bytes = now.ListedObjects, now.ListedBytes
+		}
 		bar.Items.Store(now.Objects)
 		bar.Bytes.Store(now.Bytes)
 		bar.Total.Store(now.TotalBytes)

@@ -1,0 +1,200 @@
+package recovery
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"strings"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
+
+	"strandline/internal/cluster"
+	"strandline/tiering/manifest"
+	"strandline/tiering/objstore"
+)
+
+// Bounds on what a run has in memory (V15). One partition may exceed the bounds on objects.
+const (
+	// concurrentPartitionsMax bounds the partitions that are read or restored at a time.
+	concurrentPartitionsMax = 32
+	// listedObjectsMax bounds the objects that are listed and wait to be read. Each takes about 80 bytes.
+	listedObjectsMax = 256 << 10
+	// loadedObjectsMax bounds the objects of the partitions that are being read. Each takes about 900 bytes.
+	loadedObjectsMax = 64 << 10
+)
+
+// keysPerListPage is the number of keys in one page of a listing.
+const keysPerListPage = 1000
+
+// shardPrefixes splits all partitions into 16 listings, one for each first hex digit of their keys.
+func shardPrefixes(l manifest.Layout) (prefixes []string) {
+	for digit := range 16 {
+		prefixes = append(prefixes, fmt.Sprintf("%s%x", l.Root(), digit))
+	}
+	return prefixes
+}
+
+// partitionOfKey returns the partition of a segment object, manifest or run.
+func partitionOfKey(l manifest.Layout, key string) (cluster.TopicPartition, bool) {
+	tp, kind, _ := l.ParseKey(key)
+	return tp, kind != manifest.OtherObject && !tp.Topic.IsZero()
+}
+
+// skimPartitions calls visit with the first object of each partition under a prefix. It skips the rest of the
+// partition in which a page ends, so it costs at most one request for each partition, at any age.
+func skimPartitions(
+	ctx context.Context, w manifest.Writer, prefix string, visit func(cluster.TopicPartition, objstore.Info),
+) error {
+	var last cluster.TopicPartition
+	for after, more := "", true; more; {
+		more = false
+		keys := 0
+		for info, err := range w.Store.List(ctx, prefix, after) {
+			if err != nil {
+				return err
+			}
+			keys++
+			tp, ok := partitionOfKey(w.Layout, info.Key)
+			if ok && tp != last {
+				last = tp
+				visit(tp, info)
+			}
+			if ok && keys >= keysPerListPage {
+				after = max(info.Key, w.Layout.PartitionPrefix(tp)+"~")
+				more = true
+				break
+			}
+		}
+	}
+	return nil
+}
+
+// listPartition lists the objects of one partition.
+func listPartition(ctx context.Context, w manifest.Writer, tp cluster.TopicPartition) (*loadedPartition, error) {
+	sizes := map[string]int64{}
+	for info, err := range w.Store.List(ctx, w.Layout.PartitionPrefix(tp), "") {
+		if err != nil {
+			return nil, err
+		}
+		sizes[info.Key] = info.Bytes
+	}
+	return newLoadedPartition(tp, sizes), nil
+}
+
+// partitionListing holds a partition's keys, without their common prefix, until the partition is read.
+type partitionListing struct {
+	tp      cluster.TopicPartition
+	objects []listedObject
+}
+
+type listedObject struct {
+	name  string
+	bytes int64
+}
+
+func (l *partitionListing) load(layout manifest.Layout) *loadedPartition {
+	prefix := layout.PartitionPrefix(l.tp)
+	sizes := make(map[string]int64, len(l.objects))
+	for _, o := range l.objects {
+		sizes[prefix+o.name] = o.bytes
+	}
+	return newLoadedPartition(l.tp, sizes)
+}
+
+// loadLimit makes partitions wait until their objects fit in memory. A partition above the limit is loaded alone.
+type loadLimit struct {
+	objectsMax int64
+	free       *semaphore.Weighted
+}
+
+func newLoadLimit(objectsMax int64) loadLimit {
+	return loadLimit{objectsMax, semaphore.NewWeighted(objectsMax)}
+}
+
+func (l loadLimit) reserve(ctx context.Context, objects int64) (release func(), _ error) {
+	share := min(max(objects, l.objectsMax/concurrentPartitionsMax), l.objectsMax)
+	if err := l.free.Acquire(ctx, share); err != nil {
+		return nil, err
+	}
+	return func() { l.free.Release(share) }, nil
+}
+
+// partitionWalk lists prefixes in parallel, and reads each partition as soon as its listing is complete.
+type partitionWalk struct {
+	w      manifest.Writer
+	listed *listingLimit
+	loaded loadLimit
+	// read is called once for each partition with objects, from several goroutines. It must not keep the partition.
+	read func(context.Context, *loadedPartition) error
+	seen sync.Map // of cluster.TopicPartition
+}
+
+func newPartitionWalk(w manifest.Writer, read func(context.Context, *loadedPartition) error) *partitionWalk {
+	return &partitionWalk{
+		w:      w,
+		listed: newListingLimit(listedObjectsMax),
+		loaded: newLoadLimit(loadedObjectsMax),
+		read:   read,
+	}
+}
+
+// run reads all partitions under the prefixes, which must not overlap.
+func (k *partitionWalk) run(ctx context.Context, prefixes []string) error {
+	reads, ctx := errgroup.WithContext(ctx)
+	reads.Go(func() error {
+		lists, listCtx := errgroup.WithContext(ctx)
+		lists.SetLimit(concurrentPartitionsMax)
+		startRead := func(l *partitionListing) error { return k.startRead(ctx, reads, l) }
+		for _, prefix := range prefixes {
+			lists.Go(func() error { return k.list(listCtx, prefix, startRead) })
+		}
+		return lists.Wait()
+	})
+	return reads.Wait()
+}
+
+// list calls complete with the listing of each partition under a prefix.
+func (k *partitionWalk) list(ctx context.Context, prefix string, complete func(*partitionListing) error) error {
+	current := &partitionListing{}
+	defer func() { k.listed.release(current) }()
+	for info, err := range k.w.Store.List(ctx, prefix, "") {
+		if err != nil {
+			return err
+		}
+		tp, ok := partitionOfKey(k.w.Layout, info.Key)
+		if !ok {
+			continue
+		}
+		if tp != current.tp {
+			if err := complete(current); err != nil {
+				return err
+			}
+			k.listed.release(current)
+			current = &partitionListing{tp: tp}
+		}
+		k.listed.add(current, listedObject{strings.Clone(path.Base(info.Key)), info.Bytes})
+	}
+	return complete(current)
+}
+
+// startRead waits until a partition fits in memory, and adds its reading to reads.
+func (k *partitionWalk) startRead(ctx context.Context, reads *errgroup.Group, l *partitionListing) error {
+	if len(l.objects) == 0 {
+		return nil
+	}
+	if _, again := k.seen.LoadOrStore(l.tp, true); again { // a part of the keys would pass for a shorter log
+		return fmt.Errorf("the store lists the keys under %s out of order", k.w.Layout.PartitionPrefix(l.tp))
+	}
+	release, err := k.loaded.reserve(ctx, int64(len(l.objects)))
+	if err != nil {
+		return err
+	}
+	p := l.load(k.w.Layout)
+	reads.Go(func() error {
+		defer release()
+		return k.read(ctx, p)
+	})
+	return nil
+}

@@ -1,0 +1,71 @@
+package recovery
+
+import (
+	"strandline/internal/cluster"
+	"strandline/metadata/request"
+)
+
+// restoration holds what the controller needs to put a chain into the catalog, apart from the chain's segments.
+type restoration struct {
+	restore         request.RestoreSegments
+	advance         request.AdvanceLogStart
+	replacesCatalog bool
+	end             cluster.Offset // of the chain
+}
+
+func (s *storedPartition) restorationOf(c segmentChain) restoration {
+	r := restoration{
+		restore: request.RestoreSegments{
+			Partition:  s.tp,
+			Generation: s.summary.Generation,
+			Floor:      s.summary.Floor,
+			Replaced:   s.replaced,
+		},
+		advance:         request.AdvanceLogStart{Partition: s.tp, Offset: c.start, BatchBase: c.batchBase},
+		replacesCatalog: s.replacesCatalog,
+		end:             c.start,
+	}
+	if n := len(c.segments); n > 0 {
+		r.end = c.segments[n-1].End
+	}
+	if s.replacesCatalog {
+		// Replicas serve offsets below Floor only from the store, so Floor must not exceed the restored segments,
+		// even if some are lost.
+		r.restore.Generation, r.restore.Floor = s.manifest.Generation, min(s.manifest.Floor, r.end)
+	}
+	return r
+}
+
+// segmentSource calls add with each segment of a chain, in order, until an error.
+type segmentSource func(add func(request.RestoredSegment) error) error
+
+// run submits, in order, the requests that put the segments into the catalog.
+func (r restoration) run(epoch cluster.LeaderEpoch, segments segmentSource, submit func(request.Request) error) error {
+	r.advance.LeaderEpoch = epoch
+	if !r.replacesCatalog {
+		if err := submit(r.advance); err != nil {
+			return err
+		}
+	}
+	next := r.restore
+	err := segments(func(s request.RestoredSegment) error {
+		if len(next.Segments) == segmentsPerRequest {
+			if err := submit(next); err != nil {
+				return err
+			}
+			next.Segments = make([]request.RestoredSegment, 0, segmentsPerRequest)
+			next.Replaced = nil
+		}
+		// New records will reuse the lost offsets that compaction had already seen.
+		s.FilteredAt = min(s.FilteredAt, r.end)
+		next.Segments = append(next.Segments, s)
+		return nil
+	})
+	if err == nil && (len(next.Segments) > 0 || r.replacesCatalog) {
+		err = submit(next)
+	}
+	if err == nil && r.replacesCatalog {
+		err = submit(r.advance)
+	}
+	return err
+}

@@ -1,0 +1,179 @@
+package recovery
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"strandline/internal/cluster"
+	"strandline/metadata/catalog"
+	"strandline/tiering/backup"
+	"strandline/tiering/manifest"
+	"strandline/tiering/objstore"
+)
+
+// undeletePrefixes returns the prefixes to read if a request only brings back topics that this cluster has deleted.
+// It returns nil if the metadata may not know all that the request concerns.
+func (v *storeScan) undeletePrefixes(r Request, window time.Duration) (prefixes []string) {
+	unfinished := v.img.RecoveryUnfinished() || len(v.img.TopicsWithHold(cluster.HoldOffline)) > 0
+	if len(r.Names) == 0 || v.owner.ClusterID != v.img.ClusterID() || unfinished || v.lacksSavedSchemas() {
+		return nil
+	}
+	for _, name := range r.Names {
+		if !slices.ContainsFunc(v.deleted, func(d catalog.DeletedTopic) bool {
+			return isNamed([]string{name}, d.Name, d.Topic) && v.now.Sub(time.UnixMilli(d.DeletedMs)) < window
+		}) {
+			return nil
+		}
+	}
+	for id, t := range v.knownTopics(nil) {
+		if !r.concerns(t.name, id) {
+			continue
+		}
+		for n := range t.partitions {
+			prefixes = append(prefixes, v.layout.PartitionPrefix(cluster.TopicPartition{Topic: id, Partition: n}))
+		}
+	}
+	return prefixes
+}
+
+// lacksSavedSchemas reports whether a snapshot has the schemas topic, and this cluster has none.
+func (v *storeScan) lacksSavedSchemas() bool {
+	_, exists := v.img.Topic(cluster.SchemasTopic)
+	isSchemas := func(t backup.Topic) bool { return t.Name == cluster.SchemasTopic }
+	return !exists && slices.ContainsFunc(v.backups, func(b backup.Backup) bool {
+		return b.Snapshot != nil && slices.ContainsFunc(b.Snapshot.Topics, isSchemas)
+	})
+}
+
+// showsOutdatedMetadata reports whether a scanned topic has objects or partitions that the metadata lacks.
+func (v *storeScan) showsOutdatedMetadata() bool {
+	known, saved := v.knownTopics(nil), v.knownTopics(v.latestSnapshot())
+	for id, partitions := range v.topics {
+		count := known[id].partitions
+		for _, p := range partitions {
+			if p.ahead || saved[id].partitions > count || (p.manifest != nil && p.manifest.PartitionCount > count) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+type knownTopic struct {
+	name       string
+	partitions int32
+}
+
+// knownTopics returns the topics of the metadata, with the deleted ones, and of a snapshot, which may be nil.
+func (v *storeScan) knownTopics(snapshot *backup.Snapshot) map[cluster.TopicID]knownTopic {
+	known := map[cluster.TopicID]knownTopic{}
+	add := func(id cluster.TopicID, name string, partitions int32) {
+		known[id] = knownTopic{name, max(partitions, known[id].partitions)}
+	}
+	if snapshot != nil {
+		for _, t := range snapshot.Topics {
+			add(cluster.TopicID(t.ID), t.Name, t.Partitions)
+		}
+	}
+	for _, d := range v.deleted {
+		add(d.Topic, d.Name, d.Partitions)
+	}
+	for t := range v.img.Topics() {
+		add(t.ID, t.Name, int32(len(t.Partitions)))
+	}
+	return known
+}
+
+// predecessorSnapshot returns the snapshot of the last other cluster that owned the store, or nil. No older snapshot
+// stands in for it, because the plan then needs the manifests to tell whether it is missing.
+func (v *storeScan) predecessorSnapshot() *backup.Snapshot {
+	generation := v.owner.Generation
+	if v.owner.ClusterID == v.img.ClusterID() {
+		generation--
+	}
+	for _, b := range v.backups {
+		if b.Generation == generation {
+			return b.Snapshot
+		}
+	}
+	return nil
+}
+
+// searchPrefixes returns the prefixes that a request must read. For chosen topics it searches the store, because a
+// topic may have been created again, or have got partitions, after the snapshot. The partitions of the other topics
+// enter the scan unread. They get their manifests' headers unless the metadata or the snapshot names the topic.
+func (v *storeScan) searchPrefixes(
+	ctx context.Context, w manifest.Writer, r Request, snapshot *backup.Snapshot,
+) (prefixes []string, _ error) {
+	if len(r.Names) == 0 {
+		return shardPrefixes(v.layout), nil
+	}
+	known := v.knownTopics(snapshot)
+	if err := v.findPartitions(ctx, w, known); err != nil {
+		return nil, err
+	}
+	for id, partitions := range v.topics {
+		own, exists := v.img.TopicByID(id)
+		unfinished := exists && own.Hold == cluster.HoldOffline // every recovery finishes it (V9)
+		named := func(p *scannedPartition) bool { return r.concerns(p.name, id) }
+		wanted := (unfinished && !r.Attach) || slices.ContainsFunc(slices.Collect(maps.Values(partitions)), named)
+		for n, p := range partitions {
+			if wanted || p.name == "" {
+				prefixes = append(prefixes, v.layout.PartitionPrefix(p.tp))
+				delete(partitions, n) // its objects may be gone by the time that it is read
+			}
+		}
+		if len(partitions) == 0 {
+			delete(v.topics, id)
+		}
+	}
+	return prefixes, nil
+}
+
+// findPartitions adds the store's partitions to the scan, with the names of their topics.
+func (v *storeScan) findPartitions(
+	ctx context.Context, w manifest.Writer, known map[cluster.TopicID]knownTopic,
+) error {
+	shards := shardPrefixes(v.layout)
+	work, ctx := errgroup.WithContext(ctx)
+	work.SetLimit(len(shards) + concurrentPartitionsMax)
+	visit := func(tp cluster.TopicPartition, _ objstore.Info) {
+		p := newScannedPartition(tp)
+		p.name = known[tp.Topic].name
+		v.add(p)
+		if p.name == "" {
+			work.Go(func() error { return p.readHeaders(ctx, w) })
+		}
+	}
+	for _, prefix := range shards {
+		work.Go(func() error { return skimPartitions(ctx, w, prefix, visit) })
+	}
+	return work.Wait()
+}
+
+// readHeaders reads a partition's latest manifests without their runs. If they are unusable, the name stays empty.
+func (p *scannedPartition) readHeaders(ctx context.Context, w manifest.Writer) error {
+	listed, err := w.List(ctx, p.tp)
+	if err != nil {
+		return err
+	}
+	for _, l := range slices.Backward(listed) {
+		m, err := w.Read(ctx, l.Key)
+		if isDamage(err) || isUnreadable(err) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		p.name = m.TopicName
+		if !m.Deleted {
+			p.manifest = headerOf(m)
+			return nil
+		}
+		p.final = headerOf(m)
+	}
+	return nil
+}
