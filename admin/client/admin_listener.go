@@ -110,12 +110,13 @@ func (conn *Connection) verifyAdminCluster(ctx context.Context) error {
 
 // resolveAdminListener finds the admin listener and the cluster id to expect from it.
 func (c *Flags) resolveAdminListener(ctx context.Context) error {
-	if c.Admin != "" && (c.cluster.id() != "" || c.adminURLSelectsCluster()) {
+	if c.Admin != "" && (c.cluster.id() != "" || c.adminURLSelectsCluster() || c.bootstrapSilent.Load()) {
 		return nil
 	}
 	err := c.WithAdmin(ctx, c.FindAdminListener)
 	if c.adminFrom == fromFlag && ctx.Err() == nil && errors.As(err, new(*net.OpError)) {
 		c.Notef("warning: %s does not answer; showing the cluster at --admin %s", c.Bootstrap, c.Admin)
+		c.bootstrapSilent.Store(true)
 		return nil
 	}
 	return err

@@ -67,10 +67,11 @@ type Flags struct {
 	settings                 map[string]string // the merged keys of the --command-config files
 	Stderr                   io.Writer
 
-	cluster        clusterIdentity
-	brokers        brokerTracker
-	adminConfirmed atomic.Bool // the admin listener is known to be in the bootstrap server's cluster
-	Stale          bool        // the latest status response may be outdated, because its broker reached no controller
+	cluster         clusterIdentity
+	brokers         brokerTracker
+	adminConfirmed  atomic.Bool // the admin listener is known to be in the bootstrap server's cluster
+	bootstrapSilent atomic.Bool // the user was warned that only the admin listener answers
+	Stale           bool        // the latest status response may be outdated, because its broker reached no controller
 }
 
 // AddTo gives cmd and its subcommands the shared flags, and resolves them before a run.

@@ -40,10 +40,12 @@ var (
 	ErrNoTopic  = errors.New("there is no topic")
 )
 
+var errBadQuery = errors.New("invalid query parameter")
+
 // endpoints maps each status path to the builder of its response. All are read-only.
 var endpoints = map[string]responseBuilder{
 	report.TierPath:     jsonBuilder((*Reporter).Tier),
-	report.SegmentsPath: jsonBuilder((*Reporter).Segments),
+	report.SegmentsPath: (*Reporter).segments,
 	report.TopicPath:    jsonBuilder((*Reporter).Topic),
 	report.SizesPath:    jsonBuilder((*Reporter).Sizes),
 	report.TrafficPath:  jsonBuilder((*Reporter).Traffic),
@@ -96,6 +98,8 @@ func (r *Reporter) buildResponse(ctx context.Context, caller authorizer.Rights, 
 		response.Status, response.Error = http.StatusServiceUnavailable, err.Error()
 	case errors.Is(err, ErrNoTopic):
 		response.Status, response.Error = http.StatusNotFound, err.Error()
+	case errors.Is(err, errBadQuery):
+		response.Status, response.Error = http.StatusBadRequest, err.Error()
 	case err != nil:
 		response.Status, response.Error = http.StatusInternalServerError, err.Error()
 	}
@@ -115,11 +119,19 @@ func (r *Reporter) Handlers() map[string]http.Handler {
 	for path := range endpoints {
 		handlers[path] = http.HandlerFunc(r.serveStatus)
 	}
+	handlers[report.SegmentsPath] = http.HandlerFunc(r.serveSegments)
 	return handlers
 }
 
 func (r *Reporter) serveStatus(w http.ResponseWriter, req *http.Request) {
 	response := r.buildResponse(req.Context(), authorizer.Rights{}, endpoints[req.URL.Path], req.URL)
+	if r.beginAnswer(w, response) {
+		_, _ = w.Write(append(response.Body, '\n'))
+	}
+}
+
+// beginAnswer sets the headers of a response, and reports whether its body must follow. Otherwise it sends the error.
+func (r *Reporter) beginAnswer(w http.ResponseWriter, response report.StatusResponse) bool {
 	if response.Status != http.StatusServiceUnavailable {
 		w.Header().Set(report.ClusterIDHeader, r.Meta.ClusterID())
 	}
@@ -128,10 +140,10 @@ func (r *Reporter) serveStatus(w http.ResponseWriter, req *http.Request) {
 	}
 	if response.Status != http.StatusOK {
 		http.Error(w, response.Error, response.Status)
-		return
+		return false
 	}
 	w.Header().Set("Content-Type", "application/json")
-	_, _ = w.Write(append(response.Body, '\n'))
+	return true
 }
 
 // ResponseForClient returns the status response for a request on a Kafka listener, or nil. A single-node broker serves only

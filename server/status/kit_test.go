@@ -49,11 +49,13 @@ type testMetadata struct {
 	err        error // of every call to the controller
 	moves      request.MovesStatus
 	submitted  request.Request
+	catalog    watch.Catalog
 }
 
 func (m *testMetadata) Image() *image.Image           { return m.builder.Image() }
 func (m *testMetadata) Waiting() string               { return m.waiting }
-func (m *testMetadata) Catalog() watch.Catalog        { return testCatalog{} }
+func (m *testMetadata) Catalog() watch.Catalog        { return m.catalog }
+func (m *testMetadata) ClusterID() string             { return "c" }
 func (m *testMetadata) Quorum() (watch.Quorum, error) { return m.quorum, nil }
 func (m *testMetadata) CatchUp(context.Context) error { return m.err }
 
@@ -64,7 +66,8 @@ func (m *testMetadata) Submit(_ context.Context, req request.Request) (request.R
 	return m.moves, m.err
 }
 
-// testCatalog gives every partition one remote segment of 1000 bytes, which ends at offset 50.
+// testCatalog gives every partition one remote segment of 1000 bytes, which ends at offset 50. It has only summaries,
+// so a report that reads the entries panics.
 type testCatalog struct{ watch.Catalog }
 
 func (testCatalog) DeletedTopics() []catalog.DeletedTopic { return nil }
@@ -81,7 +84,7 @@ func endpoint(id cluster.BrokerID) (peer.Endpoint, bool) {
 func bubble(t *testing.T, test func(k *kit)) {
 	synctest.Test(t, func(t *testing.T) {
 		k := &kit{T: t, Builder: images.New(t), net: memnet.New(), brokers: map[cluster.BrokerID]*peer.Mesh{}}
-		k.meta = &testMetadata{builder: k.Builder}
+		k.meta = &testMetadata{builder: k.Builder, catalog: testCatalog{}}
 		for _, id := range (ids{1, 2, 3}) {
 			k.Apply(command.NodeRegistered{Node: request.Node{ID: id}})
 			k.AddBroker(command.BrokerRegistered{ID: id})

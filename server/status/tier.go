@@ -2,19 +2,14 @@ package status
 
 import (
 	"cmp"
-	"context"
-	"errors"
 	"slices"
 	"strings"
 
 	"strandline/admin/report"
 	"strandline/internal/cluster"
 	"strandline/internal/finding"
-	"strandline/metadata/catalog"
 	"strandline/tiering/archive"
 	"strandline/tiering/backup"
-	"strandline/tiering/location"
-	"strandline/tiering/manifest"
 )
 
 const codeDeletionFails finding.Code = "deletion-fails"
@@ -120,38 +115,4 @@ func joinMessages(a, b string) string {
 		return a + strings.TrimPrefix(b, a)
 	}
 	return a + "; " + b
-}
-
-// Segments lists remote segments. It asks no other node, because every node has a full copy of the catalog.
-func (r *Reporter) Segments(_ context.Context, q Query) ([]report.TierSegment, error) {
-	if r.Parts == nil { // the keys depend on the store's location
-		return nil, errors.New("this node runs no broker; ask a broker for the tier's segments")
-	}
-	segments := []report.TierSegment{}
-	for t := range q.img.Topics() {
-		if !q.includesTopic(t) {
-			continue
-		}
-		for p := range t.Partitions {
-			tp := cluster.TopicPartition{Topic: t.ID, Partition: int32(p)}
-			for s, err := range location.RelocatedCatalog(r.Meta.Catalog(), r.Parts.Store).Segments(tp, 0) {
-				if err != nil {
-					return nil, err
-				}
-				segments = append(segments, describeSegment(t.Name, tp, s))
-			}
-		}
-	}
-	return segments, nil
-}
-
-func describeSegment(topic string, tp cluster.TopicPartition, s catalog.Segment) report.TierSegment {
-	base, ok := manifest.SegmentBase(s.Key) // a recovery may have lowered the segment's base offset to cover lost records
-	if !ok {
-		base = s.Base
-	}
-	return report.TierSegment{
-		Topic: topic, Partition: tp.Partition, BaseOffset: base, LastOffset: s.ObjectLastOffset(base),
-		Bytes: s.Object.ObjectBytes, Key: s.Key, State: strings.ToLower(s.State.String()),
-	}
 }

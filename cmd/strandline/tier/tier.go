@@ -30,7 +30,9 @@ func Command(c *client.Flags) *cobra.Command {
 		&cobra.Command{
 			Use: "ls [TOPIC]", Short: "List the segments in the object store", Args: atMostOneTopic,
 			Long: "List the segments in the catalog, with the keys and offsets of their objects.\n" +
-				"A last offset of -1 is unknown.",
+				"A last offset of -1 is unknown.\n" +
+				"Rows are printed as they arrive, so a segment that changes meanwhile can appear twice.\n" +
+				"If a partition has thousands of segments that are not live, they come last, unsorted.",
 			RunE: func(cmd *cobra.Command, args []string) error { return tierList(cmd.Context(), c, args) },
 		})
 	cmd.AddCommand(newTierCheck(c), newTierMove(c), newTierVerify(c))
@@ -150,27 +152,4 @@ func printTierPartitions(w io.Writer, partitions []report.TierPartition) {
 		fmt.Fprint(w, "\nThe next segment leaves for the store when it reaches segment.bytes, segment.ms or remote.copy.max.lag.ms. To upload now:\n"+
 			"  strandline tier flush\n")
 	}
-}
-
-func tierList(ctx context.Context, c *client.Flags, args []string) error {
-	var segments []report.TierSegment
-	if err := c.GetJSON(ctx, report.SegmentsPath+topicQuery(args), &segments); err != nil {
-		return err
-	}
-	defer c.WarnIfIncomplete(nil)
-	if c.JSON() {
-		out := json.NewEncoder(output.Stdout)
-		for _, s := range segments {
-			if err := out.Encode(s); err != nil {
-				return err
-			}
-		}
-		return nil
-	}
-	w := tabwriter.NewWriter(output.Stdout, 0, 4, 2, ' ', 0)
-	fmt.Fprintln(w, "topic\tpartition\tfirst\tlast\tbytes\tstate\tkey")
-	for _, s := range segments {
-		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\t%s\t%s\n", s.Topic, s.Partition, s.BaseOffset, s.LastOffset, s.Bytes, s.State, s.Key)
-	}
-	return w.Flush()
 }
