@@ -70,11 +70,14 @@ func (l Layout) runKey(tp cluster.TopicPartition, base cluster.Offset, id cluste
 // Relocate rewrites an object key to use this layout's store prefix. The catalog and manifests record each object's
 // original key, whose prefix is outdated after `tier move`.
 func (l Layout) Relocate(key string) string {
-	at := strings.LastIndex("/"+key, "/"+l.Location+"/")
-	if at < 0 {
+	at := strings.LastIndex(key, "/"+l.Location+"/")
+	switch {
+	case at > 0 && key[:at] == l.Store.Prefix: // the usual case, which must not allocate: listings call this for each key
+		return key
+	case at < 0 && !strings.HasPrefix(key, l.Location+"/"):
 		return key
 	}
-	return l.Store.Key(key[at:])
+	return l.Store.Key(key[at+1:])
 }
 
 // SegmentBase returns the base offset in the key of a segment object.
