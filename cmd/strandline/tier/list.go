@@ -62,30 +62,27 @@ func getSegmentPage(
 		return report.SegmentPage{}, err
 	}
 	query := url.Values{"topic": topics, report.SegmentsFromParameter: {string(cursor)}}
-	answer := segmentAnswer{from: from}
-	err = c.GetJSON(ctx, report.SegmentsPath+"?"+query.Encode(), &answer)
-	return answer.page, err
-}
-
-// segmentAnswer decodes the answer to a request for the page at from.
-type segmentAnswer struct {
-	from report.SegmentCursor
-	page report.SegmentPage
-}
-
-// UnmarshalJSON also accepts the whole list that a broker of 0.7 sends, and makes the last page of it. During an
-// upgrade, such a broker can be asked for any page.
-func (a *segmentAnswer) UnmarshalJSON(body []byte) error {
-	if !bytes.HasPrefix(body, []byte("[")) {
-		return json.Unmarshal(body, &a.page)
+	var body json.RawMessage
+	if err := c.GetJSON(ctx, report.SegmentsPath+"?"+query.Encode(), &body); err != nil {
+		return report.SegmentPage{}, err
 	}
-	err := json.Unmarshal(body, &a.page.Segments)
-	a.page.Segments = slices.DeleteFunc(a.page.Segments, func(s report.TierSegment) bool {
-		order := cmp.Or(cmp.Compare(s.Topic, a.from.Topic), cmp.Compare(s.Partition, a.from.Partition))
+	return decodeSegmentPage(body, from)
+}
+
+// decodeSegmentPage also accepts the whole list that a broker of 0.7 sends, and makes the last page of it. During an
+// upgrade, such a broker can be asked for any page.
+func decodeSegmentPage(body []byte, from report.SegmentCursor) (page report.SegmentPage, err error) {
+	if !bytes.HasPrefix(body, []byte("[")) {
+		err = json.Unmarshal(body, &page)
+		return page, err
+	}
+	err = json.Unmarshal(body, &page.Segments)
+	page.Segments = slices.DeleteFunc(page.Segments, func(s report.TierSegment) bool {
+		order := cmp.Or(cmp.Compare(s.Topic, from.Topic), cmp.Compare(s.Partition, from.Partition))
 		// The other passes do not go by offset alone, so their partition is repeated.
-		return order < 0 || (order == 0 && a.from.Pass == report.PassAll && s.BaseOffset < a.from.Base)
+		return order < 0 || (order == 0 && from.Pass == report.PassAll && s.BaseOffset < from.Base)
 	})
-	return err
+	return page, err
 }
 
 func writeSegmentLines(w io.Writer, segments []report.TierSegment) error {
