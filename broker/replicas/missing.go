@@ -64,6 +64,9 @@ func firstOffsetToRefetch(settings config.Topic, cfg locallog.Config, log *local
 	if !cfg.Replicated {
 		return cluster.NoOffset
 	}
+	if log.MayLackFirstSegment() {
+		return max(cfg.LogStart, 0)
+	}
 	dense, needed := gapsMeanLostSegments(settings, log), max(cfg.LogStart, cfg.RemoteEnd)
 	if dense && cfg.LogStart != cluster.NoOffset && needed < log.LocalStartOffset() {
 		return cfg.LogStart

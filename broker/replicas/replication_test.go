@@ -134,6 +134,45 @@ func TestLostSegmentIsReportedAndFetchedAgain(t *testing.T) {
 	}
 }
 
+// A power loss before a log's first sync can lose the first segment and keep the second. A replica that took the
+// second for its log start would pass that offset on to the others, once it leads.
+func TestUnsyncedFirstSegmentIsFetchedAgain(t *testing.T) {
+	for _, policy := range []string{"delete", "compact"} {
+		for _, age := range []time.Duration{0, 2 * time.Minute} { // before and after the first checkpoint
+			t.Run(policy+" "+age.String(), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) { loseUnsyncedFirstSegment(t, policy, age) })
+			})
+		}
+	}
+}
+
+func loseUnsyncedFirstSegment(t *testing.T, policy string, age time.Duration) {
+	fs := disktest.NewCrash(1)
+	n, _ := withPeer(t, fs)
+	configs := map[string]string{"internal.segment.bytes": "300", "cleanup.policy": policy}
+	tp := cluster.TopicPartition{Topic: n.ctl.create("new", 1, configs)}
+	n.ctl.place(tp, self, self, peer)
+	time.Sleep(age)
+	slots := n.m.dirs[0].slots
+	for range cap(slots) { // no flush can start
+		slots <- struct{}{}
+	}
+	for range 2 {
+		n.produce(tp.Topic, 0, 10)
+	}
+	after := fs.Kill()
+	n.kill()
+	require.NoError(t, after.Remove(oneDir+"/new-0/"+segment.Name(0, segment.LogSuffix)))
+	n.ctl.place(tp, peer, self, peer)
+	n = n.next(after)
+	n.rejoin()
+	at, _ := n.get(tp.Topic, 0).FetchPosition()
+	require.Equal(t, peer, at.Leader)
+	require.Zero(t, at.LogStartOffset)
+	require.Zero(t, at.Offset)
+	require.Equal(t, []cluster.TopicPartition{tp}, n.m.IncompleteReplicas())
+}
+
 func TestFailedReplicaIsReportedAsLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, tp := withPeer(t, disktest.NewCrash(1))

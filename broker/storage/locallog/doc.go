@@ -35,7 +35,7 @@
 //     batch that was appended is at or above the previous end offset.
 //   - L2 Everything below FlushedOffset survives a power loss, with the segment
 //     files' names, the leader epochs and the producer state that go with it.
-//   - L3 Recovery keeps a prefix of the appended batches.
+//   - L3 Recovery keeps a prefix of the appended batches, unless MayLackFirstSegment is true.
 //   - L4 A returned slice consists of whole batches, the first of which reaches
 //     past the asked offset (I8 in docs/architecture.md); all of them lie below
 //     the bound.

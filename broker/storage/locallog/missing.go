@@ -22,6 +22,18 @@ func (l *Log) LostRanges() []MissingRange {
 	return slices.DeleteFunc(slices.Clone(l.missing), func(m MissingRange) bool { return m.To <= compacted })
 }
 
+// MayLackFirstSegment reports whether a power loss before the log's first sync may have lost its first segment and
+// kept a later one (L13). A trim or a Reset would have left a producer snapshot where the local log starts. Open
+// keeps the later segments, because a folder that was restored without snapshots and checkpoints looks the same.
+// Call it before the log changes.
+func (l *Log) MayLackFirstSegment() bool {
+	start, first := max(l.config.LogStart, 0), l.segments.Load().first().Base()
+	if l.config.CleanStop || l.config.RecoveryPoint > start || first <= max(start, l.config.RemoteEnd) {
+		return false
+	}
+	return !slices.Contains(l.snapshotOffsets(), first)
+}
+
 func (l *Log) recordMissingRange(end, next cluster.Offset) {
 	if end < next {
 		l.missing = append(l.missing, MissingRange{end, next})
