@@ -34,6 +34,8 @@ const (
 	// twice the largest file, because the old version exists while the new one is written.
 	ballastMaxBytes = 4 << 20
 	ballastName     = "ballast"
+	// ballastInodes lets a start recover a log. It is below inodesReserved, so that their release ends no shortage.
+	ballastInodes = 4
 )
 
 // Space monitors the free space of the log directories, decides when to refuse produce requests, and frees space. Its mutable
@@ -176,6 +178,7 @@ func (s *Space) newBallast(d *dir) *disk.Ballast {
 	return disk.NewBallast(s.fs, disk.BallastConfig{
 		Name: path.Join(d.Path, ballastName), MaxBytes: ballastMaxBytes, Logger: s.logger, OnRelease: d.recordNoSpace,
 		Of: "a log directory", Effect: "clients are refused until there is room again",
+		MaxInodes: ballastInodes,
 	})
 }
 

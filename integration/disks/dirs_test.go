@@ -181,7 +181,7 @@ func TestDirectoryFailsUnderAReader(t *testing.T) {
 	kit.Eventually(t, 20*time.Second, "the writes of the start are done", func() bool {
 		// The server closes the file after its sync, which would meet the error first.
 		ballast := bad.Path + "/logs/ballast"
-		_, err := os.Stat(ballast)
+		_, err := os.Stat(ballast + ".3") // the last file of the reserve
 		open, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", b.Pid()))
 		return err == nil && !slices.ContainsFunc(open, func(fd string) bool {
 			name, _ := os.Readlink(fd)

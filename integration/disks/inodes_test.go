@@ -42,7 +42,7 @@ func TestOutOfInodes(t *testing.T) {
 	b.create("t", 1, map[string]string{"internal.segment.bytes": "2000"})
 	b.mustWrite("t", 0, 20, 1500)
 	kit.Eventually(t, 20*time.Second, "the log directory has its reserve", func() bool {
-		_, err := os.Stat(fs + "/logs/ballast")
+		_, err := os.Stat(fs + "/logs/ballast.3")
 		return err == nil
 	})
 	takeAllInodes(t, fs)

@@ -28,7 +28,7 @@ func killedWithReserve(t *testing.T, set map[string]string, reserve string) *bro
 func TestStartWithoutInodes(t *testing.T) {
 	t.Parallel()
 	fs := smallVolume(t, "24m")
-	b := killedWithReserve(t, on(fs, nil), fs+"/metadata/ballast.inodes/30")
+	b := killedWithReserve(t, on(fs, nil), fs+"/metadata/ballast.31")
 	takeAllInodes(t, fs)
 	b.MustStart()
 	b.connect()
@@ -42,6 +42,17 @@ func TestStartWithoutInodes(t *testing.T) {
 	require.Contains(t, b.Log(), "grow it or remove other files")
 
 	require.NoError(t, os.RemoveAll(others))
+	b.MustStart()
+	b.connect()
+	b.readBack("t", 0, 0)
+	require.Zero(t, b.Stop())
+}
+
+func TestStartWithoutInodesInALogDirectory(t *testing.T) {
+	t.Parallel()
+	fs := smallVolume(t, "24m")
+	b := killedWithReserve(t, map[string]string{"log.dirs": fs + "/logs"}, fs+"/logs/ballast.3")
+	takeAllInodes(t, fs)
 	b.MustStart()
 	b.connect()
 	b.readBack("t", 0, 0)

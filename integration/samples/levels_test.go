@@ -141,7 +141,6 @@ func (c *sampleCluster) write(build, sample string) {
 		for _, dir := range []string{"a", "b", "metadata"} {
 			names = append(names, filepath.Join(node, dir))
 			require.NoError(t, os.RemoveAll(filepath.Join(c.dir, node, dir, "ballast"))) // megabytes of zeros
-			require.NoError(t, os.RemoveAll(filepath.Join(c.dir, node, dir, "ballast.inodes")))
 		}
 	}
 	for name := range kit.Files(t, c.dir, "") {

@@ -37,7 +37,8 @@ type BallastConfig struct {
 	// MaxBytes bounds the ballast file, which also takes at most 1/16 of the file system.
 	MaxBytes int64
 	// MaxInodes bounds the empty files that reserve inodes, which also take at most 1/8 of the file system's. They are
-	// in the folder Name + ".inodes", and are released with the ballast file.
+	// named Name + ".0" and so on, and are released with the ballast file. They have no folder, because Kafka takes every
+	// folder in a log directory for a partition.
 	MaxInodes uint64
 	// Of and Effect are inserted into log messages. Of describes the directory, and Effect says what follows when the reserved
 	// space is released.
@@ -109,7 +110,7 @@ func (b *Ballast) Reserve(keepFreeBytes int64) error {
 	return b.reserveInodes()
 }
 
-func (b *Ballast) inodesDir() string { return b.cfg.Name + ".inodes" }
+func (b *Ballast) emptyFileName(i uint64) string { return b.cfg.Name + "." + strconv.FormatUint(i, 10) }
 
 // reserveInodes creates the missing empty files, if the ballast file is held and as many inodes would stay free.
 func (b *Ballast) reserveInodes() error {
@@ -127,22 +128,29 @@ func (b *Ballast) reserveInodes() error {
 		return nil
 	}
 	if err := b.createEmptyFiles(count); err != nil {
-		return errors.Join(err, b.FS.RemoveAll(b.inodesDir()))
+		return errors.Join(err, b.removeEmptyFiles())
 	}
 	b.inodesHeld.Store(true)
 	return nil
 }
 
 func (b *Ballast) createEmptyFiles(count uint64) error {
-	if err := b.FS.MkdirAll(b.inodesDir()); err != nil {
-		return err
-	}
 	for i := range count {
-		f, err := b.FS.Create(path.Join(b.inodesDir(), strconv.FormatUint(i, 10)))
+		f, err := b.FS.Create(b.emptyFileName(i))
 		if err == nil {
 			err = f.Close()
 		}
 		if err != nil && !errors.Is(err, os.ErrExist) {
+			return err
+		}
+	}
+	return nil
+}
+
+func (b *Ballast) removeEmptyFiles() error {
+	b.inodesHeld.Store(false)
+	for i := range b.cfg.MaxInodes {
+		if err := b.FS.Remove(b.emptyFileName(i)); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err
 		}
 	}
@@ -197,8 +205,7 @@ func (b *Ballast) createFile(size int64) error {
 
 // remove removes the ballast file last, because that file tells the next start that there is something to release.
 func (b *Ballast) remove() error {
-	b.inodesHeld.Store(false)
-	if err := b.FS.RemoveAll(b.inodesDir()); err != nil {
+	if err := b.removeEmptyFiles(); err != nil {
 		return err
 	}
 	if err := b.FS.Remove(b.cfg.Name); err != nil && !errors.Is(err, os.ErrNotExist) {

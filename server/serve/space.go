@@ -15,7 +15,7 @@ const reservedSpaceFileName = "ballast"
 const reservedSpaceMaxBytes = 16 << 20
 
 // reservedInodes is enough for a start, in which each of the four metadata stores creates several files.
-const reservedInodes = 64
+const reservedInodes = 32
 
 // keepMetadataSpaceReserved reserves space in metadata.log.dir with a ballast file once the node is ready,
 // and again after the space was used. An in-memory disk needs none.

@@ -107,7 +107,8 @@ func AsExitError(err error) error {
 // withFullDiskRemedy adds the remedy to an error that a full disk has caused.
 func withFullDiskRemedy(err error) error {
 	const remove = "or remove other files from it, and start again; " +
-		"the files in remote.cache.dir and those named *.deleted in log.dirs are safe to remove"
+		"you can remove the files in remote.cache.dir, and in a partition's folder *.deleted " +
+		"and old *.snapshot files other than the first and the last"
 	switch {
 	case errors.Is(err, syscall.ENOSPC):
 		return fmt.Errorf("%w; the volume has no free space or inodes (see df -h and df -i): grow it %s", err, remove)
