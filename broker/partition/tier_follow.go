@@ -66,5 +66,9 @@ func (p *Partition) readableRemoteEndOffset() cluster.Offset {
 	if p.cfg.Remote == nil {
 		return 0
 	}
-	return p.cfg.Remote.ReachableEnd(p.cfg.TopicPartition, p.log.LocalStartOffset())
+	from := p.log.LocalStartOffset()
+	if from == p.log.EndOffset() && from < p.remoteEnd() {
+		return from // a new or recovered replica has nothing to trim, and would check every object of the partition
+	}
+	return p.cfg.Remote.ReachableEnd(p.cfg.TopicPartition, from)
 }

@@ -158,3 +158,23 @@ func TestWaitForTheStoreDelaysNoFlush(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, f.now, next)
 }
+
+// askedRemote counts the calls that start checks of objects.
+type askedRemote struct {
+	*fakeRemote
+	asked int
+}
+
+func (r *askedRemote) ReachableEnd(_ cluster.TopicPartition, from cluster.Offset) cluster.Offset {
+	r.asked++
+	return from
+}
+
+func TestAnEmptyReplicaChecksNoObject(t *testing.T) {
+	f := tieredLog(t)
+	remote := &askedRemote{fakeRemote: &fakeRemote{known: true, end: 1000}}
+	f.p.cfg.Remote = remote
+	_, err := f.p.Sweep()
+	require.NoError(t, err)
+	require.Zero(t, remote.asked)
+}
