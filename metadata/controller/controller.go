@@ -81,8 +81,9 @@ type Controller struct {
 
 	img      *image.Image // the committed image with all in-flight commands applied
 	inflight []command.Command
-	retiring retiringSegments
 	sequence uint64 // sequence number of the last command in this controller epoch
+
+	removedInStep int64 // remote segments that were expired or forgotten since AllowStep
 
 	partitions map[cluster.TopicPartition]*catalogOverlay
 	sessions   map[cluster.BrokerID]*brokerSession
@@ -127,7 +128,6 @@ func (c *Controller) Start(img *image.Image, epoch cluster.ControllerEpoch, now 
 	c.active, c.epoch = true, epoch
 	c.img = img
 	c.inflight = nil
-	c.retiring = retiringSegments{}
 	c.partitions = map[cluster.TopicPartition]*catalogOverlay{}
 	c.sessions = map[cluster.BrokerID]*brokerSession{}
 	c.lastTick = now
@@ -183,7 +183,6 @@ func (c *Controller) Reset(img *image.Image, now time.Time) {
 	}
 	c.img = img
 	c.inflight = nil
-	c.retiring = retiringSegments{}
 	c.dirty = true
 	c.mover.plan, c.mover.pendingPlan = nil, nil
 	c.partitions, c.sequence = map[cluster.TopicPartition]*catalogOverlay{}, img.Meta().Sequence
@@ -210,7 +209,6 @@ func (c *Controller) OnCommitted(img *image.Image, now time.Time) Output {
 		}
 	}
 	c.inflight = c.inflight[n:]
-	c.retiring.committed(done)
 	for tp, o := range c.partitions {
 		if o.sequence <= done {
 			delete(c.partitions, tp)

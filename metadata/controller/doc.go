@@ -52,8 +52,8 @@
 //   - N14 No client's request deletes a protected topic, or makes any broker keep fewer of its
 //     records. A request that lifts the protection changes no other key.
 //   - N15 A new log start expires at most catalog.MaxExpiredPerCommand remote segments in one command.
-//     While that many are in flight, only requests that expire a few are taken. Each step validates
-//     the whole request first.
+//     After that many, only requests that remove a few are taken until AllowStep. Each step
+//     validates the whole request first.
 //
 // Errors: *request.Error with one of that package's sentinels; ErrUnfinished.
 package controller

@@ -7,41 +7,27 @@ import (
 	"strandline/metadata/catalog"
 )
 
-// ErrUnfinished answers a request that expires more remote segments than the controller takes at once (N15). The node
-// must pass the same request to Handle again. The catalog holds all progress, so any later controller can continue.
+// ErrUnfinished answers a request that removes more remote segments than the controller takes at once (N15). The node
+// must call AllowStep, and pass the same request to Handle again. The catalog holds all progress.
 var ErrUnfinished = errors.New("the request needs another step")
 
-// promptExpiryMax is the most segments that a request may expire without waiting for the steps of other requests.
+// promptExpiryMax is the most segments that a request may remove without waiting for the steps of other requests.
 // Routine retention stays below it.
 const promptExpiryMax = 8
 
-// retiringSegments counts the live segments that the commands in flight remove.
-type retiringSegments struct {
-	segments int64
-	commands []retiringCommand // in the order of their sequence numbers
+// AllowStep makes room for another step. The node calls it once the brokers have applied the earlier ones.
+func (c *Controller) AllowStep() { c.removedInStep = 0 }
+
+// stepIsFull reports whether large removals must wait for AllowStep. A heartbeat renews a lease only after its broker
+// has applied all earlier commands, so a limit for each command alone would not protect the leases.
+func (c *Controller) stepIsFull() bool { return c.removedInStep >= catalog.MaxExpiredPerCommand }
+
+// removedSegments returns how many segments have stopped being live, or have left the catalog, between two summaries.
+func removedSegments(before, after catalog.Summary) int64 {
+	return max(before.LiveCount-after.LiveCount, 0) + max(before.DeadCount-after.DeadCount, 0)
 }
 
-type retiringCommand struct {
-	sequence uint64
-	segments int64
-}
-
-func (r *retiringSegments) add(sequence uint64, segments int64) {
-	if segments > 0 {
-		r.segments += segments
-		r.commands = append(r.commands, retiringCommand{sequence, segments})
-	}
-}
-
-// committed forgets the commands up to a sequence number.
-func (r *retiringSegments) committed(sequence uint64) {
-	for len(r.commands) > 0 && r.commands[0].sequence <= sequence {
-		r.segments -= r.commands[0].segments
-		r.commands = r.commands[1:]
-	}
-}
-
-// proposeInSteps proposes a catalog event, unless it expires too many segments. It then returns ErrUnfinished, after
+// proposeInSteps proposes a catalog event, unless it removes too many segments. It then returns ErrUnfinished, after
 // it has proposed one step if there is room for that.
 func (c *Controller) proposeInSteps(tp cluster.TopicPartition, ev catalog.Event) (catalog.Summary, error) {
 	var err error
@@ -50,6 +36,10 @@ func (c *Controller) proposeInSteps(tp cluster.TopicPartition, ev catalog.Event)
 		err = c.stepTowards(tp, ev)
 	case catalog.AdoptedEvent: // its sender makes the steps, because each of them changes the generation
 		err = c.checkRoomToExpire(tp, ev.LogStart)
+	case catalog.RemovedEvent:
+		if c.stepIsFull() && len(ev.IDs) > promptExpiryMax {
+			err = ErrUnfinished
+		}
 	}
 	if err != nil {
 		return catalog.Summary{}, err
@@ -81,10 +71,9 @@ func (c *Controller) stepTowards(tp cluster.TopicPartition, ev catalog.LogStartE
 	return ErrUnfinished
 }
 
-// checkRoomToExpire returns ErrUnfinished if a new log start must wait for the commands in flight. A heartbeat is
-// answered after all of those, so a limit for each command alone would not protect the leases.
+// checkRoomToExpire returns ErrUnfinished if a new log start must wait for the next step.
 func (c *Controller) checkRoomToExpire(tp cluster.TopicPartition, start cluster.Offset) error {
-	if c.retiring.segments < catalog.MaxExpiredPerCommand {
+	if !c.stepIsFull() {
 		return nil
 	}
 	o, err := c.catalogWithPendingEdits(tp)

@@ -48,6 +48,7 @@ func TestTheLogStartMovesInSteps(t *testing.T) {
 		for step := 1; step < steps; step++ {
 			require.ErrorIs(t, f.ask(f.trim(0, to)), ErrUnfinished)
 			require.EqualValues(t, 10*step*expiryStepSize, f.logStart())
+			f.c.AllowStep()
 		}
 		f.must(f.trim(0, to))
 		require.Equal(t, to, f.logStart())
@@ -65,7 +66,7 @@ func TestARefusedTrimTakesNoStep(t *testing.T) {
 	require.Zero(t, f.logStart())
 }
 
-func TestExpiriesInFlightAreBoundedAcrossPartitions(t *testing.T) {
+func TestAStepIsBoundedAcrossPartitions(t *testing.T) {
 	f := agedFleet(t, expiryStepSize/2, expiryStepSize/2, 100)
 	f.hold = true
 	f.must(f.trim(0, 1<<20))
@@ -73,7 +74,13 @@ func TestExpiriesInFlightAreBoundedAcrossPartitions(t *testing.T) {
 	require.ErrorIs(t, f.ask(f.trim(2, 1000)), ErrUnfinished)
 	require.Len(t, f.held, 2)
 	f.must(f.trim(2, 10)) // routine retention does not wait
-	f.commit(1)
+	forget := request.RemoveSegments{Partition: f.tp()}
+	for n := range 100 {
+		forget.IDs = append(forget.IDs, catalogtest.Segment(n).ID)
+	}
+	require.ErrorIs(t, f.ask(forget), ErrUnfinished)
+	f.c.AllowStep()
+	f.must(forget)
 	f.must(f.trim(2, 1000))
 }
 
@@ -91,6 +98,7 @@ func TestSwitchingTheTierOffTakesSteps(t *testing.T) {
 	require.ErrorIs(t, f.ask(req), ErrUnfinished)
 	require.EqualValues(t, 10*expiryStepSize, f.logStart())
 	require.True(t, f.topic("t").Tiered, "N9")
+	f.c.AllowStep()
 	f.must(req)
 	require.False(t, f.topic("t").Tiered)
 	require.EqualValues(t, start, f.logStart())

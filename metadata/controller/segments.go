@@ -90,7 +90,7 @@ func (c *Controller) proposeSegmentEvents(tp cluster.TopicPartition, events ...c
 	}
 	var records []command.Record
 	var refusal error
-	liveBefore := o.summary.LiveCount
+	before := o.summary
 	for _, ev := range events {
 		edit, err := catalog.Apply(ctx, o.summary, o.reader, ev)
 		record := command.SegmentChanged{Partition: tp, Event: ev}
@@ -113,7 +113,7 @@ func (c *Controller) proposeSegmentEvents(tp cluster.TopicPartition, events ...c
 		return catalog.Summary{}, err
 	}
 	o.sequence, c.partitions[tp] = c.sequence, o
-	c.retiring.add(c.sequence, liveBefore-o.summary.LiveCount)
+	c.removedInStep += removedSegments(before, o.summary)
 	return o.summary, refusal
 }
 

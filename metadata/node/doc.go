@@ -9,7 +9,7 @@
 // Goroutines: those of state and quorum; the controller's loop, the one that
 // waits for its proposals, one for barriers, the dispatcher, a watcher for each
 // other node, one of this node's own fitness as controller, and one that keeps
-// the connections to the voters open. Close ends them.
+// the connections to the voters open. A request that runs in steps has one too. Close ends them.
 //
 // Files, under Config.Dir:
 //

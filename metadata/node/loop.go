@@ -32,6 +32,8 @@ const (
 type pendingRequest struct {
 	req   request.Request
 	reply chan requestOutcome // capacity 1
+	// nextStep says that the brokers have had time to apply the earlier steps; see takeStep.
+	nextStep bool
 }
 
 type requestOutcome struct {
@@ -193,6 +195,9 @@ func (l *controllerLoop) handle(c *pendingRequest) {
 	case c.req == nil:
 		l.proposeOutput(controller.Output{Reply: func(*image.Image) (request.Result, error) { return nil, nil }}, c)
 	default:
+		if c.nextStep {
+			l.ctrl.AllowStep()
+		}
 		l.proposeOutput(l.ctrl.Handle(c.req, l.now()), c)
 		if _, ok := c.req.(request.Heartbeat); ok {
 			l.fenceDeadBrokers() // fencing may have been waiting for this broker's first heartbeat
@@ -398,9 +403,15 @@ func (l *controllerLoop) answer(it *inFlightItem) {
 
 // submit passes a request to the loop and waits for the reply. It gives up when nodeFailed is closed.
 func (l *controllerLoop) submit(ctx context.Context, req request.Request, nodeFailed <-chan struct{}) (request.Result, error) {
-	c := &pendingRequest{req: req, reply: make(chan requestOutcome, 1)}
+	return l.submitPending(ctx, &pendingRequest{req: req}, nodeFailed)
+}
+
+func (l *controllerLoop) submitPending(
+	ctx context.Context, c *pendingRequest, nodeFailed <-chan struct{},
+) (request.Result, error) {
+	c.reply = make(chan requestOutcome, 1)
 	inbox := l.requests
-	if _, ok := req.(request.Heartbeat); ok {
+	if _, ok := c.req.(request.Heartbeat); ok {
 		inbox = l.heartbeats
 	}
 	select {

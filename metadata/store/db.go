@@ -21,6 +21,10 @@ import (
 // formatVersion is the Pebble format version in use. Open upgrades older databases to it; Pebble refuses newer databases.
 const formatVersion = pebble.FormatTableFormatV6
 
+// unmergedLayersMax is the number of overlapping level-0 tables at which Pebble stops writes until it has merged them.
+// A large trim reaches the default of 12. Slower reads for a while do less harm than a stop, which holds up heartbeats.
+const unmergedLayersMax = 64
+
 // Defaults of Config.
 const (
 	DefaultCacheBytes    = 8 << 20
@@ -139,6 +143,7 @@ func Open(cfg Config) (*DB, error) {
 		Cache:                       cache,
 		MemTableSize:                uint64(cfg.MemTableBytes),
 		MemTableStopWritesThreshold: 4,
+		L0StopWritesThreshold:       unmergedLayersMax,
 		MaxOpenFiles:                maxOpenFiles,
 		FormatMajorVersion:          formatVersion,
 		Logger:                      engineLog,
