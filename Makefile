@@ -265,6 +265,7 @@ test-long-terraform: tools ## the AWS examples with the real provider against mo
 
 test-long-scale: ## 5,000 partitions on one broker and on three, 100,000 groups and 100,000 remote segments; up to half an hour
 	$(LONG) -timeout 60m ./integration/scale
+	$(LONG) -timeout 60m -v ./integration/age
 
 test-long-release: tools-deploy ## make release for all four targets, and an upgrade between the packages of two releases
 	$(LONG) -timeout 60m -tags deploy -run TestRelease ./integration/deploy

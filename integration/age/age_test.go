@@ -47,7 +47,7 @@ type agedCluster struct {
 }
 
 func measureAge(b *testing.B, hours int) result {
-	a := &agedCluster{result: result{hours: hours}, b: b, bucket: newBucket(b, hours)}
+	a := &agedCluster{result: result{hours: hours}, b: b, bucket: newBucket(b, oldPartitions, hours, randomID)}
 	set := a.bucket.Properties()
 	set["remote.manifest.interval.ms"] = "2000"
 	a.broker = kit.Start(b, set)

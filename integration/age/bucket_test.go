@@ -2,6 +2,7 @@ package age
 
 import (
 	"bytes"
+	"encoding/binary"
 	"io"
 	"iter"
 	"strings"
@@ -31,9 +32,19 @@ type bucket struct {
 	*distant.Store
 	layout manifest.Layout
 	hours  int
+	newID  func(cluster.Offset) cluster.SegmentID
 }
 
-func newBucket(b *testing.B, hours int) bucket {
+func randomID(cluster.Offset) cluster.SegmentID { return cluster.NewSegmentID() }
+
+// risingID makes a large recovery quicker, because the catalog's lookups by id then stay in its cache.
+func risingID(offset cluster.Offset) cluster.SegmentID {
+	id := cluster.NewSegmentID()
+	binary.BigEndian.PutUint32(id[:], uint32(offset))
+	return id
+}
+
+func newBucket(b testing.TB, partitions int32, hours int, newID func(cluster.Offset) cluster.SegmentID) bucket {
 	server := distant.Start(b)
 	store, err := s3.Open(b.Context(), httpstore.Config{
 		Bucket:          distant.Bucket,
@@ -45,16 +56,16 @@ func newBucket(b *testing.B, hours int) bucket {
 	require.NoError(b, err)
 	defer func() { _ = store.Close() }()
 
-	k := bucket{server, manifest.Layout{Store: store.Location(), Location: "aged"}, hours}
+	k := bucket{server, manifest.Layout{Store: store.Location(), Location: "aged"}, hours, newID}
 	owner := location.NewOwnership(location.OwnershipConfig{Store: store, ClusterID: "lost"})
 	require.NoError(b, owner.PutOwner(b.Context(), location.Owner{LocationID: k.layout.Location, Generation: 1}))
 	topic := cluster.NewTopicID()
-	for n := range int32(oldPartitions) {
+	for n := range partitions {
 		header := manifest.Manifest{
 			ClusterID:      "lost",
 			TopicName:      oldTopic,
 			Partition:      cluster.TopicPartition{Topic: topic, Partition: n},
-			PartitionCount: oldPartitions,
+			PartitionCount: partitions,
 			RemoteEnd:      cluster.Offset(hours),
 			CreatedMs:      time.Now().UnixMilli(),
 			Configs:        map[string]string{"retention.ms": "-1"},
@@ -84,12 +95,12 @@ func (l segmentList) from(offset cluster.Offset) iter.Seq2[manifest.Segment, err
 
 func hoursAgo(hours int) time.Time { return time.Now().Add(-time.Duration(hours) * time.Hour) }
 
-func (k bucket) putSegment(b *testing.B, tp cluster.TopicPartition, offset cluster.Offset) manifest.Segment {
+func (k bucket) putSegment(b testing.TB, tp cluster.TopicPartition, offset cluster.Offset) manifest.Segment {
 	written := hoursAgo(k.hours - int(offset))
 	builder := recordbatch.NewBuilder(recordbatch.Options{BaseOffset: offset})
 	builder.Add(written.UnixMilli(), nil, []byte("old"))
 	batch := builder.Build()
-	id := cluster.NewSegmentID()
+	id := k.newID(offset)
 	object, err := segmentobject.Build(b.Context(), segmentobject.Source{
 		TopicName: oldTopic,
 		Topic:     tp.Topic,

@@ -14,4 +14,6 @@
 // operations. Requests include the few that a broker sends when idle.
 //
 // The benchmark sets no limits. Tests beside the packages check counts of files, entries and requests.
+//
+// The tests here remove 500,000 objects on three brokers, and require that no lease ends. Run `make test-long-scale`.
 package age

@@ -97,6 +97,18 @@ func (s *Store) Reset(link Link) {
 	s.link, s.counts = link, Counts{}
 }
 
+// Save returns a function that puts the objects back as they are now.
+func (s *Store) Save() (restore func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	saved := s.objects
+	return func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.objects = saved
+	}
+}
+
 // Counts returns the traffic since the last Reset.
 func (s *Store) Counts() Counts {
 	s.mu.Lock()
