@@ -213,6 +213,33 @@ func TestSecondCopyRemovesReplacedSegments(t *testing.T) {
 	f.requireCopy(t, 3)
 }
 
+func TestReplacedSegmentStaysUntilItsReplacementIsCopied(t *testing.T) {
+	f := newFixture(t)
+	_, err := f.move(t.Context())
+	require.NoError(t, err)
+	replaced := f.segments[1]
+	replacement := f.upload(t, replaced.Base, time.UnixMilli(2))
+	f.segments[1] = replacement
+	f.swaps = 1
+	f.writeManifest(t, 0)
+	require.NoError(t, f.from.Delete(t.Context(), replaced.Key))
+	backup, err := objstore.ReadAll(t.Context(), f.from, replacement.Key, 1<<20)
+	require.NoError(t, err)
+	damage(t, f.from, replacement.Key)
+
+	_, err = f.move(t.Context())
+	require.ErrorIs(t, err, ErrDamaged)
+	_, err = f.to.Head(t.Context(), f.to.writer().Layout.Relocate(replaced.Key))
+	require.NoError(t, err, "no other intact object has these records")
+
+	_, err = f.from.Put(t.Context(), replacement.Key, bytes.NewReader(backup), objstore.PutOptions{})
+	require.NoError(t, err)
+	report, err := f.move(t.Context())
+	require.NoError(t, err)
+	require.EqualValues(t, 1, report.Removed)
+	f.requireCopy(t, 3)
+}
+
 func TestBundlesAreNotCopied(t *testing.T) {
 	f := newFixture(t)
 	before, err := Prepare(t.Context(), f.from, f.to, time.Minute)

@@ -76,7 +76,8 @@ func (b *batch) deadSegmentKeys(
 
 // replacedBy reports whether the named object in the target store was replaced by the live segment that covers its
 // base offset. It returns false if the object is newer than that segment: the object may then be the only copy of a
-// rewrite that the manifest does not list yet.
+// rewrite that the manifest does not list yet. It also returns false while the target lacks that segment, which may be
+// damaged in the source.
 func (b *batch) replacedBy(ctx context.Context, name string, live manifest.Segment) (bool, error) {
 	if b.to.layout.Relocate(live.Key) == b.to.key(name) {
 		return false, nil
@@ -84,7 +85,7 @@ func (b *batch) replacedBy(ctx context.Context, name string, live manifest.Segme
 	old, err := segmentCreatedAt(ctx, b.to, b.to.key(name), b.to.sizes[name])
 	var successor time.Time
 	if err == nil {
-		successor, err = segmentCreatedAt(ctx, b.from, b.from.layout.Relocate(live.Key), live.Object.ObjectBytes)
+		successor, err = segmentCreatedAt(ctx, b.to, b.to.layout.Relocate(live.Key), live.Object.ObjectBytes)
 	}
 	if errors.Is(err, segmentobject.ErrCorrupt) || errors.Is(err, objstore.ErrNotFound) {
 		return false, nil
