@@ -31,7 +31,7 @@ func Command(c *client.Flags) *cobra.Command {
 			Use: "ls [TOPIC]", Short: "List the segments in the object store", Args: atMostOneTopic,
 			Long: "List the segments in the catalog, with the keys and offsets of their objects.\n" +
 				"A last offset of -1 is unknown.\n" +
-				"Rows are printed as they arrive, so a segment that changes meanwhile can appear twice.\n" +
+				"Rows come in pages, so a segment that changes meanwhile can be missing or appear twice.\n" +
 				"If a partition has thousands of segments that are not live, they come last, unsorted.",
 			RunE: func(cmd *cobra.Command, args []string) error { return tierList(cmd.Context(), c, args) },
 		})
