@@ -21,11 +21,11 @@ type batch struct{ from, to storeListing }
 type storeListing struct {
 	objstore.Store
 	layout manifest.Layout
-	sizes  map[string]int64 // by name
+	sizes  *manifest.Sizes // by name
 }
 
 func newStoreListing(store objstore.Store, locationID string) storeListing {
-	return storeListing{store, manifest.Layout{Store: store.Location(), Location: locationID}, map[string]int64{}}
+	return storeListing{store, manifest.Layout{Store: store.Location(), Location: locationID}, &manifest.Sizes{}}
 }
 
 func (s storeListing) key(name string) string { return s.Location().Key(name) }
@@ -87,12 +87,12 @@ func (b *batch) listSource(ctx context.Context, start boundary, enough int) (bou
 			continue // written since its partition was copied
 		}
 		if tp, _, ok := b.from.layout.ParseKey(info.Key); ok && tp != last {
-			if len(b.from.sizes) >= enough {
+			if b.from.sizes.Len() >= enough {
 				return boundary{lastName, path.Dir(name) + "/"}, nil
 			}
 			last = tp
 		}
-		b.from.sizes[name] = info.Bytes
+		b.from.sizes.Set(name, info.Bytes)
 		lastName = name
 	}
 	return boundary{}, nil
@@ -101,7 +101,7 @@ func (b *batch) listSource(ctx context.Context, start boundary, enough int) (bou
 // listTarget lists what the target has in the folders of the batch.
 func (b *batch) listTarget(ctx context.Context, start, end boundary) error {
 	folders := map[string]bool{}
-	for name := range b.from.sizes {
+	for name := range b.from.sizes.All() {
 		folders[path.Dir(name)] = true
 	}
 	for info, err := range b.to.objects(ctx, b.to.layout.Root(), start.lastName) {
@@ -113,7 +113,7 @@ func (b *batch) listTarget(ctx context.Context, start, end boundary) error {
 			break
 		}
 		if folders[path.Dir(name)] {
-			b.to.sizes[name] = info.Bytes
+			b.to.sizes.Set(name, info.Bytes)
 		}
 	}
 	return nil

@@ -34,10 +34,10 @@ func TestBatchesHoldFewWholePartitionsOfBothStores(t *testing.T) {
 	from, to := map[string]int64{}, map[string]int64{}
 	for b, err := range p.batches(t.Context()) {
 		require.NoError(t, err)
-		require.LessOrEqual(t, len(b.from.sizes), 12)
-		require.Contains(t, []int{0, 8, 16}, len(b.to.sizes))
-		maps.Copy(from, b.from.sizes)
-		maps.Copy(to, b.to.sizes)
+		require.LessOrEqual(t, b.from.sizes.Len(), 12)
+		require.Contains(t, []int{0, 8, 16}, b.to.sizes.Len())
+		maps.Insert(from, b.from.sizes.All())
+		maps.Insert(to, b.to.sizes.All())
 	}
 	require.Len(t, from, countObjects(t, p))
 	require.Len(t, to, 30*8)

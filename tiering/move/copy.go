@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
-	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -78,7 +77,7 @@ func (b *batch) copyObjects(ctx context.Context, report *Report, done func(bytes
 	var mu sync.Mutex
 	copies, copyCtx := errgroup.WithContext(ctx)
 	copies.SetLimit(concurrentCopiesMax)
-	for _, name := range slices.Sorted(maps.Keys(b.from.sizes)) {
+	for name, size := range b.from.sizes.All() {
 		copies.Go(func() error {
 			copied, err := b.copyObject(copyCtx, name)
 			if errors.Is(err, objstore.ErrNotFound) {
@@ -95,11 +94,11 @@ func (b *batch) copyObjects(ctx context.Context, report *Report, done func(bytes
 				return err
 			case copied:
 				report.Copied++
-				report.CopiedBytes += b.from.sizes[name]
+				report.CopiedBytes += size
 			default:
 				report.Present++
 			}
-			done(b.from.sizes[name])
+			done(size)
 			return nil
 		})
 	}
@@ -113,7 +112,7 @@ func (b *batch) copyObject(ctx context.Context, name string) (copied bool, err e
 	}
 	from := b.from.key(name)
 	to := b.to.key(name)
-	size := b.from.sizes[name]
+	size := b.from.sizes.Of(name)
 	var body objstore.Body
 	options := objstore.PutOptions{HasCRC: true}
 	if strings.HasSuffix(name, manifest.SegmentSuffix) {
@@ -132,7 +131,7 @@ func (b *batch) copyObject(ctx context.Context, name string) (copied bool, err e
 		size = int64(len(data))
 		options.CRC32C = objstore.CRC32C(data)
 	}
-	if _, there := b.to.sizes[name]; there {
+	if _, there := b.to.sizes.Lookup(name); there {
 		if same, err := objstore.ObjectMatches(ctx, b.to.Store, to, size, options.CRC32C); same || err != nil {
 			return false, err
 		}
@@ -217,7 +216,7 @@ func download(ctx context.Context, s objstore.Store, key string, w io.Writer) (u
 func (b *batch) findMissing(ctx context.Context) ([]string, error) {
 	var missing []string
 	seen := map[cluster.TopicPartition]bool{}
-	for name := range b.from.sizes {
+	for name := range b.from.sizes.All() {
 		tp, _, ours := b.from.layout.ParseKey(b.from.key(name))
 		if !ours || seen[tp] {
 			continue
@@ -245,7 +244,7 @@ func (b *batch) missingSegmentKeys(ctx context.Context, tp cluster.TopicPartitio
 		}
 		key := w.Layout.Relocate(s.Key)
 		name := b.from.name(key)
-		if b.from.sizes[name] > 0 || b.to.sizes[name] > 0 {
+		if b.from.sizes.Of(name) > 0 || b.to.sizes.Of(name) > 0 {
 			continue
 		}
 		// A running broker may have uploaded the segment after the listing.

@@ -18,9 +18,9 @@ import (
 // them, so the broker would never delete them.
 func (b *batch) removeDeadSegments(ctx context.Context) (int64, error) {
 	gone := map[cluster.TopicPartition][]string{}
-	for name := range b.to.sizes {
+	for name := range b.to.sizes.All() {
 		tp, kind, _ := b.to.layout.ParseKey(b.to.key(name))
-		if _, kept := b.from.sizes[name]; !kept && kind == manifest.SegmentObject {
+		if _, kept := b.from.sizes.Lookup(name); !kept && kind == manifest.SegmentObject {
 			gone[tp] = append(gone[tp], name)
 		}
 	}
@@ -82,7 +82,7 @@ func (b *batch) replacedBy(ctx context.Context, name string, live manifest.Segme
 	if b.to.layout.Relocate(live.Key) == b.to.key(name) {
 		return false, nil
 	}
-	old, err := segmentCreatedAt(ctx, b.to, b.to.key(name), b.to.sizes[name])
+	old, err := segmentCreatedAt(ctx, b.to, b.to.key(name), b.to.sizes.Of(name))
 	var successor time.Time
 	if err == nil {
 		successor, err = segmentCreatedAt(ctx, b.to, b.to.layout.Relocate(live.Key), live.Object.ObjectBytes)

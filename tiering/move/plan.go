@@ -78,7 +78,7 @@ func Prepare(ctx context.Context, from, to objstore.Store, ownerReadTimeout time
 // Measure lists the source, and calls listed with the size of each object that Copy would find now.
 func (p *Plan) Measure(ctx context.Context, listed func(bytes int64)) error {
 	from := p.owners.from
-	for _, size := range from.sizes {
+	for _, size := range from.sizes.All() {
 		listed(size)
 	}
 	for info, err := range from.objects(ctx, from.layout.Root(), "") {
@@ -125,7 +125,7 @@ func (s storeListing) listOwners(ctx context.Context) (map[string]location.Claim
 			return nil, err
 		}
 		name := s.name(info.Key)
-		s.sizes[name] = info.Bytes
+		s.sizes.Set(name, info.Bytes)
 		if path.Dir(info.Key)+"/" != owners {
 			lastClaims[path.Dir(name)] = info.Key
 		}

@@ -113,7 +113,9 @@ func (s *Sweeper) CompareStoreWithCatalog(ctx context.Context, layout manifest.L
 		if err := c.switchPartition(ctx, tp, ok); err != nil {
 			return ScrubReport{}, err
 		}
-		onObject(info, c.keys[info.Key] || c.known && (kind == manifest.ManifestObject || kind == manifest.RunObject))
+		_, named := c.keys.Lookup(info.Key)
+		liveBytes := c.live.Of(info.Key)
+		onObject(info, named || (c.known && (kind == manifest.ManifestObject || kind == manifest.RunObject)))
 		old := report.At.Sub(info.Modified) >= s.cfg.gracePeriod()
 		switch {
 		case strings.HasPrefix(info.Key, backup.Prefix(layout)):
@@ -122,14 +124,14 @@ func (s *Sweeper) CompareStoreWithCatalog(ctx context.Context, layout manifest.L
 				report.OrphanBytes += info.Bytes
 				report.addProblem(&report.Orphans, info.Key, "orphan")
 			}
-		case !c.keys[info.Key] && old && !c.deletedSinceListing(ctx, info.Key):
+		case !named && old && !c.deletedSinceListing(ctx, info.Key):
 			report.OrphanBytes += info.Bytes
 			report.addProblem(&report.Orphans, info.Key, "orphan")
-		case c.live[info.Key] != 0 && c.live[info.Key] != info.Bytes:
+		case liveBytes != 0 && liveBytes != info.Bytes:
 			report.addProblem(&report.WrongSize, info.Key, "wrong size")
 			c.reportBadObject(info.Key, "has another size than the catalog says")
 		}
-		delete(c.live, info.Key)
+		c.live.Delete(info.Key)
 	}
 	if err := c.switchPartition(ctx, cluster.TopicPartition{}, false); err != nil {
 		return ScrubReport{}, err
@@ -168,15 +170,15 @@ type scrubComparison struct {
 
 	tp    cluster.TopicPartition
 	valid bool
-	known bool             // the catalog has this partition
-	swaps bool             // compaction or a repair has replaced objects of this partition
-	keys  map[string]bool  // the keys that the catalog lists
-	live  map[string]int64 // sizes of the live objects that the listing has not shown yet
+	known bool           // the catalog has this partition
+	swaps bool           // compaction or a repair has replaced objects of this partition
+	keys  manifest.Sizes // the keys that the catalog lists
+	live  manifest.Sizes // sizes of the live objects that the listing has not shown yet
 }
 
 // switchPartition ends the comparison of one partition and begins that of another.
 func (c *scrubComparison) switchPartition(ctx context.Context, tp cluster.TopicPartition, hasPartition bool) error {
-	if hasPartition == c.valid && tp == c.tp && c.keys != nil {
+	if hasPartition == c.valid && tp == c.tp {
 		return nil
 	}
 	c.reportMissing(ctx)
@@ -184,7 +186,7 @@ func (c *scrubComparison) switchPartition(ctx context.Context, tp cluster.TopicP
 	c.valid = hasPartition
 	c.known = false
 	c.swaps = false
-	c.keys, c.live = make(map[string]bool), make(map[string]int64)
+	c.keys, c.live = manifest.Sizes{}, manifest.Sizes{}
 	if !hasPartition {
 		return nil
 	}
@@ -198,9 +200,9 @@ func (c *scrubComparison) switchPartition(ctx context.Context, tp cluster.TopicP
 		if seg.Location != c.layout.Location {
 			continue
 		}
-		c.keys[seg.Key] = true
+		c.keys.Set(seg.Key, 0)
 		if seg.State == catalog.Live {
-			c.live[seg.Key] = seg.Object.ObjectBytes
+			c.live.Set(seg.Key, seg.Object.ObjectBytes)
 		}
 	}
 	return nil
@@ -209,12 +211,12 @@ func (c *scrubComparison) switchPartition(ctx context.Context, tp cluster.TopicP
 // reportMissing reports live objects that the listing lacked. The catalog is asked
 // once more: it may have changed while the bucket was listed.
 func (c *scrubComparison) reportMissing(ctx context.Context) {
-	if len(c.live) == 0 {
+	if c.live.Len() == 0 {
 		return
 	}
 	var keys []string
 	for seg, err := range c.s.cfg.Catalog.Live(c.tp, 0) {
-		if err == nil && c.live[seg.Key] != 0 {
+		if err == nil && c.live.Of(seg.Key) != 0 {
 			keys = append(keys, seg.Key)
 		}
 	}
@@ -224,7 +226,7 @@ func (c *scrubComparison) reportMissing(ctx context.Context) {
 			c.reportBadObject(key, "is missing")
 		}
 	}
-	c.live = nil
+	c.live = manifest.Sizes{}
 }
 
 func (c *scrubComparison) reportBadObject(key, problem string) {
