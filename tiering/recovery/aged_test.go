@@ -206,15 +206,16 @@ func TestAPlanListsEachObjectOnceAndKeepsNone(t *testing.T) {
 	require.Empty(t, part.manifest.Segments)
 	require.Empty(t, part.chain.exceptions)
 
-	c := s.source.choose(0).condense(nil)
+	c := s.source.choose(0).condense(manifest.Sizes{})
 	require.EqualValues(t, 50, c.objects)
 	require.Empty(t, c.view.Segments)
 	require.Empty(t, slices.Concat(c.view.Manifest.Segments, c.present.Segments))
 }
 
 func (s *sourceStore) load() *loadedPartition {
-	p, err := listPartition(s.t.Context(), s.w, s.tp)
-	require.NoError(s.t, err)
+	l := &partitionListing{tp: s.tp}
+	require.NoError(s.t, l.fill(s.t.Context(), s.w, newListingLimit(1)))
+	p := l.load()
 	require.NoError(s.t, p.readManifests(s.t.Context(), s.w))
 	require.NoError(s.t, p.readObjects(s.t.Context(), s.w, tiertest.NewCatalog()))
 	return p
@@ -240,7 +241,7 @@ func TestAnOutlineGivesThePlannedChain(t *testing.T) {
 		p := s.load()
 		replayed, err := s.replay(p.condense().chain)
 		require.NoError(t, err, seed)
-		require.True(t, slices.Equal(p.segments, replayed), seed)
+		require.True(t, slices.Equal(slices.Collect(p.segments.unpacked), replayed), seed)
 	}
 }
 
@@ -261,7 +262,7 @@ func TestAnOutlineRefusesAnotherManifest(t *testing.T) {
 func TestAnAttachmentTakesALaterManifestButNoNewLoss(t *testing.T) {
 	s := newSourceStore(t)
 	segments, keys := s.withRetention()
-	planned := s.choose(0).condense(nil)
+	planned := s.choose(0).condense(manifest.Sizes{})
 	s.write(s.manifestOf(11, 1100, segments[9], s.segment(110, 120)))
 	view, _, err := Request{}.reloadView(t.Context(), s.w, planned, "t")
 	require.NoError(t, err)

@@ -23,7 +23,7 @@ func chooseBranchPoint(ctx context.Context, w manifest.Writer, p *loadedPartitio
 		if err != nil || c.view == nil || len(c.view.Segments) == 0 {
 			return c, err
 		}
-		last := c.view.Segments[len(c.view.Segments)-1]
+		last := c.view.Segments[len(c.view.Segments)-1].unpack()
 		x, err := segmentobject.ReadIndex(ctx, w.Store, last.Key, last.Object)
 		if err == nil {
 			err = checkIndex(w.Layout, p.tp, last.Key, x)
@@ -39,7 +39,7 @@ func chooseBranchPoint(ctx context.Context, w manifest.Writer, p *loadedPartitio
 		case !errors.Is(err, objstore.ErrNotFound) || listings == listingsMax:
 			return nil, err
 		}
-		delete(p.sizes, last.Key) // deleted since the listing, which the next choice finds out and repeats
+		p.sizes.Delete(last.Key) // deleted since the listing, which the next choice finds out and repeats
 	}
 }
 

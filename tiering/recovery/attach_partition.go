@@ -26,12 +26,12 @@ type plannedChoice struct {
 }
 
 // condense drops the lists of segments. sizes is the partition's listing.
-func (c *viewChoice) condense(sizes map[string]int64) *plannedChoice {
+func (c *viewChoice) condense(sizes manifest.Sizes) *plannedChoice {
 	out := &plannedChoice{viewChoice: *c}
 	out.present = headerOf(c.present)
 	out.final = headerOf(c.final)
 	out.later = headerOf(c.later)
-	for key := range sizes {
+	for key := range sizes.All() {
 		if base, isSegment := manifest.SegmentBase(key); isSegment && base >= c.end() {
 			out.objectsFollow = true
 			break
@@ -42,12 +42,12 @@ func (c *viewChoice) condense(sizes map[string]int64) *plannedChoice {
 		return out
 	}
 	out.view = &View{Manifest: headerOf(v.Manifest), Start: v.Start, End: v.End}
-	out.segmentTotals = totalsOf(v.Segments)
+	out.segmentTotals = totalsOf(v.Segments.unpacked)
 	out.manifest = refOf(v.Manifest)
 	out.lastEpoch = v.lastEpoch()
 	for _, s := range v.Segments {
 		// A recovery extends a segment backwards over the offsets that it has lost.
-		if base, _ := manifest.SegmentBase(s.Key); base > max(s.Base, v.Start) {
+		if base, _ := manifest.SegmentBase(s.key()); base > max(s.Base, v.Start) {
 			out.lostAtSource = append(out.lostAtSource, locallog.MissingRange{From: max(s.Base, v.Start), To: base})
 		}
 	}
@@ -83,7 +83,7 @@ func (s *Service) attachPartition(
 			return err
 		}
 	}
-	out.describeView(view, totalsOf(view.Segments))
+	out.describeView(view, totalsOf(view.Segments.unpacked))
 	return s.adopt(ctx, j, tp, view)
 }
 
@@ -99,10 +99,11 @@ func (r Request) reloadView(
 	if !errors.Is(err, objstore.ErrNotFound) {
 		return view, 0, err
 	}
-	p, err := listPartition(ctx, w, planned.manifest.tp)
-	if err != nil {
+	l := &partitionListing{tp: planned.manifest.tp}
+	if err := l.fill(ctx, w, newListingLimit(listedObjectsMax)); err != nil {
 		return nil, 0, err
 	}
+	p := l.load()
 	switch c, err := r.chooseStart(ctx, w, p, topic); {
 	case err != nil:
 		return nil, 0, err
@@ -123,7 +124,8 @@ func (s *Service) adopt(ctx context.Context, j *job, tp cluster.TopicPartition, 
 		return overtaken || isControllerChange(err)
 	}
 	meta := &reportingMetadata{Watch: s.cfg.Metadata, job: j}
-	attempt := func(ctx context.Context) error {
+	// An attempt has no time limit of its own, because the next would first compare all that it has adopted.
+	attempt := func(context.Context) error {
 		sum, _ := meta.Catalog().Summary(tp)
 		v := view
 		if v == nil {
@@ -131,7 +133,9 @@ func (s *Service) adopt(ctx context.Context, j *job, tp cluster.TopicPartition, 
 		}
 		_, err := AdoptView(ctx, s.cfg.Store, meta, tp, sum.Generation, v)
 		if retriable(err) {
-			_ = s.cfg.CatchUp(ctx) // if this fails, the next attempt does too
+			catching, cancel := context.WithTimeout(ctx, attemptTimeout)
+			defer cancel()
+			_ = s.cfg.CatchUp(catching) // if this fails, the next attempt does too
 		}
 		return err
 	}
@@ -139,7 +143,7 @@ func (s *Service) adopt(ctx context.Context, j *job, tp cluster.TopicPartition, 
 		before := meta.objects
 		err := retry(ctx, retriable, attempt)
 		if err == nil && view != nil { // an earlier run may have adopted a part
-			all := totalsOf(view.Segments)
+			all := totalsOf(view.Segments.unpacked)
 			j.advance(all.objects-meta.objects, all.bytes-meta.bytes)
 		}
 		if !retriable(err) || meta.objects == before {

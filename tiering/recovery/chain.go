@@ -10,25 +10,18 @@ import (
 	"strandline/metadata/request"
 )
 
-// candidateSegment is a segment object in the store that may be added to the catalog.
-type candidateSegment struct {
-	request.RestoredSegment
-	// rank decides between objects with one base offset; the highest wins.
-	rank int64
-}
-
 // segmentChain is the consecutive segments to add to a partition's catalog, and the offsets that are lost.
 type segmentChain struct {
 	start cluster.Offset // the log start offset
 	// batchBase is the offset at which uploads resume, if start is beyond the remote end offset.
 	batchBase cluster.Offset
-	segments  []request.RestoredSegment
+	segments  segmentList
 	lost      []locallog.MissingRange
 }
 
 // each is the chain's segmentSource.
 func (c segmentChain) each(add func(request.RestoredSegment) error) error {
-	for _, s := range c.segments {
+	for s := range c.segments.unpacked {
 		if err := add(s); err != nil {
 			return err
 		}
@@ -39,19 +32,22 @@ func (c segmentChain) each(add func(request.RestoredSegment) error) error {
 // buildSegmentChain selects the candidate objects that extend the catalog from its remote end offset. localBases are the
 // base offsets of the local segments. The catalog allows no offset gaps (I4), so a segment that follows lost offsets
 // is extended backwards to cover them.
-func buildSegmentChain(sum catalog.Summary, start cluster.Offset, localBases []cluster.Offset, found []candidateSegment) segmentChain {
+func buildSegmentChain(
+	sum catalog.Summary, start cluster.Offset, localBases []cluster.Offset, found segmentList,
+) segmentChain {
 	c := segmentChain{start: start, batchBase: start}
 	for _, base := range localBases {
 		if base <= start {
 			c.batchBase = max(base, sum.RemoteEnd)
 		}
 	}
-	slices.SortFunc(found, func(a, b candidateSegment) int {
+	slices.SortFunc(found, func(a, b *candidateSegment) int {
 		return cmp.Or(cmp.Compare(a.Base, b.Base), cmp.Compare(b.rank, a.rank))
 	})
 	c.segments = slices.Grow(c.segments, len(found))
 	end, epoch := sum.RemoteEnd, sum.LastEpoch
-	for _, s := range found {
+	for _, candidate := range found {
+		s := candidate.unpack()
 		if s.Base < end || s.End <= start || s.Object.FirstEpoch < epoch {
 			continue
 		}
@@ -61,8 +57,9 @@ func buildSegmentChain(sum catalog.Summary, start cluster.Offset, localBases []c
 			}
 			c.lost = append(c.lost, locallog.MissingRange{From: from, To: s.Base})
 			s.Base = from
+			candidate = newCandidate(s, 0) // without inManifestRank, since it differs from the manifest's entry
 		}
-		c.segments = append(c.segments, s.RestoredSegment)
+		c.segments = append(c.segments, candidate)
 		c.batchBase = c.segments[0].Base
 		end = s.End
 		epoch = s.Object.LastEpoch

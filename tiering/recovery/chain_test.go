@@ -8,6 +8,7 @@ import (
 
 	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
+	"strandline/metadata/request"
 )
 
 func TestLink(t *testing.T) {
@@ -28,9 +29,10 @@ func TestLink(t *testing.T) {
 	} {
 		sum := catalog.NewSummary()
 		sum.RemoteEnd = 10
-		found := make([]candidateSegment, len(c.objects))
+		found := make(segmentList, len(c.objects))
 		for i, o := range c.objects {
-			found[i].Base, found[i].End, found[i].rank = o[0], o[1], int64(i)
+			span := request.SegmentSpan{Base: o[0], End: o[1]}
+			found[i] = newCandidate(request.RestoredSegment{SegmentSpan: span}, int64(i))
 		}
 		linked := buildSegmentChain(sum, c.start, c.local, found)
 		got := fmt.Sprintf("from %d:", linked.batchBase)

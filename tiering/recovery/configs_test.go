@@ -8,7 +8,6 @@ import (
 
 	"strandline/internal/cluster"
 	"strandline/metadata/image"
-	"strandline/metadata/request"
 	"strandline/metadata/watch"
 	"strandline/tiering/manifest"
 )
@@ -52,7 +51,7 @@ func TestConfigsOfMetadataAndManifest(t *testing.T) {
 			one := &checkpointTopic{Name: "t", Configs: own, LeaderEpoch: epoch}
 			part := &partitionPlan{topic: one, storedPartition: storedPartition{manifest: &manifest.Manifest{Version: manifest.Version{LeaderEpoch: c.epoch}, CreatedMs: 1, Configs: c.stored}}}
 			if c.uploads {
-				part.manifest.RemoteEnd, part.segments = 10, make([]request.RestoredSegment, 1)
+				part.manifest.RemoteEnd, part.segments = 10, make(segmentList, 1)
 			}
 			r.applyManifestDeletionsAndConfigs(&repairPlan{topics: map[string]*checkpointTopic{"t": one}, partitions: []*partitionPlan{part}})
 			require.Equal(t, c.want, one.Configs)

@@ -63,6 +63,7 @@
 //   - V15 A Service has the objects of only a few partitions in memory. A plan keeps totals, the
 //     chosen manifest's version, and the objects that differ from it. Carrying it out reads that
 //     manifest again, and stops if it is gone. Only an attachment may then take a later one.
+//     A loaded partition keeps its segments packed, and without their keys (candidate.go).
 //
 // Goroutines: a Checkpointer and a Guard have one until Close. Run has a bounded number that end
 // with it, and so has each run of a Service.

@@ -297,7 +297,7 @@ func (s *Service) restorePartition(ctx context.Context, j *job, p *planner, t *f
 			return err
 		}
 		restored, _ := req.(request.RestoreSegments)
-		done := totalsOf(restored.Segments)
+		done := totalsOf(slices.Values(restored.Segments))
 		j.advance(done.objects, done.bytes)
 		return nil
 	}

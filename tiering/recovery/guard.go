@@ -282,11 +282,12 @@ func (g *Guard) compareAll(ctx context.Context, due []guardedPartition) {
 	w := manifest.Writer{Store: g.cfg.Store, Layout: manifest.Layout{Store: g.cfg.Store.Location(), Location: owner.LocationID}}
 	var work errgroup.Group
 	work.SetLimit(concurrentPartitionsMax)
+	limit := newListingLimit(listedObjectsMax)
 	for _, p := range due {
 		work.Go(func() error {
 			c := storeComparison{epoch: p.epoch, err: storeErr}
 			if owned && storeErr == nil {
-				c.ahead, c.err = g.compare(ctx, w, p.tp)
+				c.ahead, c.err = g.compare(ctx, w, p.tp, limit)
 			}
 			c.at = time.Now()
 			g.mu.Lock()
@@ -304,13 +305,17 @@ func (g *Guard) compareAll(ctx context.Context, due []guardedPartition) {
 }
 
 // compare reports whether a partition's objects are newer than its metadata, using the same logic as `tier recover`.
-func (g *Guard) compare(ctx context.Context, w manifest.Writer, tp cluster.TopicPartition) (ahead bool, _ error) {
+func (g *Guard) compare(
+	ctx context.Context, w manifest.Writer, tp cluster.TopicPartition, limit *listingLimit,
+) (ahead bool, _ error) {
 	// List first and catch up afterwards. In the other order, an ordinary upload in between would be in the listing but not
 	// in the catalog, and the store would seem to be ahead.
-	p, err := listPartition(ctx, w, tp)
-	if err != nil || len(p.sizes) == 0 {
+	l := &partitionListing{tp: tp}
+	defer limit.release(l)
+	if err := l.fill(ctx, w, limit); err != nil || l.sizes.Len() == 0 {
 		return false, err
 	}
+	p := l.load()
 	catching, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
 	if err := g.cfg.CatchUp(catching); err != nil { // afterwards the catalog has every listed upload, unless it is outdated
@@ -323,7 +328,7 @@ func (g *Guard) compare(ctx context.Context, w manifest.Writer, tp cluster.Topic
 	if err := p.readManifests(ctx, w); err != nil || p.summary.Importing() {
 		return false, err
 	}
-	err = p.readObjects(ctx, w, known)
+	err := p.readObjects(ctx, w, known)
 	return p.ahead, err
 }
 

@@ -3,8 +3,6 @@ package recovery
 import (
 	"context"
 	"fmt"
-	"path"
-	"strings"
 	"sync"
 
 	"golang.org/x/sync/errgroup"
@@ -19,9 +17,9 @@ import (
 const (
 	// concurrentPartitionsMax bounds the partitions that are read or restored at a time.
 	concurrentPartitionsMax = 32
-	// listedObjectsMax bounds the objects that are listed and wait to be read. Each takes about 80 bytes.
-	listedObjectsMax = 256 << 10
-	// loadedObjectsMax bounds the objects of the partitions that are being read. Each takes about 900 bytes.
+	// listedObjectsMax bounds the objects that wait to be read, or that a Guard compares. Each takes about 40 bytes.
+	listedObjectsMax = 512 << 10
+	// loadedObjectsMax bounds the objects of the partitions that are being read. Each takes about 200 bytes.
 	loadedObjectsMax = 64 << 10
 )
 
@@ -71,37 +69,24 @@ func skimPartitions(
 	return nil
 }
 
-// listPartition lists the objects of one partition.
-func listPartition(ctx context.Context, w manifest.Writer, tp cluster.TopicPartition) (*loadedPartition, error) {
-	sizes := map[string]int64{}
-	for info, err := range w.Store.List(ctx, w.Layout.PartitionPrefix(tp), "") {
-		if err != nil {
-			return nil, err
-		}
-		sizes[info.Key] = info.Bytes
-	}
-	return newLoadedPartition(tp, sizes), nil
-}
-
-// partitionListing holds a partition's keys, without their common prefix, until the partition is read.
+// partitionListing holds a partition's keys until the partition is read.
 type partitionListing struct {
-	tp      cluster.TopicPartition
-	objects []listedObject
+	tp    cluster.TopicPartition
+	sizes manifest.Sizes
 }
 
-type listedObject struct {
-	name  string
-	bytes int64
-}
-
-func (l *partitionListing) load(layout manifest.Layout) *loadedPartition {
-	prefix := layout.PartitionPrefix(l.tp)
-	sizes := make(map[string]int64, len(l.objects))
-	for _, o := range l.objects {
-		sizes[prefix+o.name] = o.bytes
+// fill lists the partition's objects.
+func (l *partitionListing) fill(ctx context.Context, w manifest.Writer, limit *listingLimit) error {
+	for info, err := range w.Store.List(ctx, w.Layout.PartitionPrefix(l.tp), "") {
+		if err != nil {
+			return err
+		}
+		limit.add(l, info)
 	}
-	return newLoadedPartition(l.tp, sizes)
+	return nil
 }
+
+func (l *partitionListing) load() *loadedPartition { return newLoadedPartition(l.tp, l.sizes) }
 
 // loadLimit makes partitions wait until their objects fit in memory. A partition above the limit is loaded alone.
 type loadLimit struct {
@@ -174,24 +159,24 @@ func (k *partitionWalk) list(ctx context.Context, prefix string, complete func(*
 			k.listed.release(current)
 			current = &partitionListing{tp: tp}
 		}
-		k.listed.add(current, listedObject{strings.Clone(path.Base(info.Key)), info.Bytes})
+		k.listed.add(current, info)
 	}
 	return complete(current)
 }
 
 // startRead waits until a partition fits in memory, and adds its reading to reads.
 func (k *partitionWalk) startRead(ctx context.Context, reads *errgroup.Group, l *partitionListing) error {
-	if len(l.objects) == 0 {
+	if l.sizes.Len() == 0 {
 		return nil
 	}
 	if _, again := k.seen.LoadOrStore(l.tp, true); again { // a part of the keys would pass for a shorter log
 		return fmt.Errorf("the store lists the keys under %s out of order", k.w.Layout.PartitionPrefix(l.tp))
 	}
-	release, err := k.loaded.reserve(ctx, int64(len(l.objects)))
+	release, err := k.loaded.reserve(ctx, int64(l.sizes.Len()))
 	if err != nil {
 		return err
 	}
-	p := l.load(k.w.Layout)
+	p := l.load()
 	reads.Go(func() error {
 		defer release()
 		return k.read(ctx, p)

@@ -3,6 +3,9 @@ package recovery
 import (
 	"slices"
 	"sync"
+
+	"strandline/tiering/manifest"
+	"strandline/tiering/objstore"
 )
 
 // listingLimit bounds the objects that parallel listings hold. A partition's size is known only at its end, so the
@@ -21,17 +24,17 @@ func newListingLimit(objectsMax int) *listingLimit {
 }
 
 // add appends an object to a listing, once there is room.
-func (m *listingLimit) add(l *partitionListing, o listedObject) {
+func (m *listingLimit) add(l *partitionListing, o objstore.Info) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if len(l.objects) == 0 {
+	if l.sizes.Len() == 0 {
 		m.open = append(m.open, l)
 	}
 	for m.free <= 0 && m.open[0] != l {
 		m.released.Wait()
 	}
 	m.free--
-	l.objects = append(l.objects, o)
+	l.sizes.Set(o.Key, o.Bytes)
 }
 
 // release empties a listing. Every listing must be released, also after an error.
@@ -39,7 +42,7 @@ func (m *listingLimit) release(l *partitionListing) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.open = slices.DeleteFunc(m.open, func(other *partitionListing) bool { return other == l })
-	m.free += len(l.objects)
-	l.objects = nil
+	m.free += l.sizes.Len()
+	l.sizes = manifest.Sizes{}
 	m.released.Broadcast()
 }

@@ -24,7 +24,7 @@ func TestAWalkHoldsFewObjectsAtATime(t *testing.T) {
 			var loaded atomic.Int64
 			proceed, ended := make(chan struct{}), make(chan error)
 			walk := newPartitionWalk(s.w, func(_ context.Context, p *loadedPartition) error {
-				loaded.Add(int64(len(p.sizes)))
+				loaded.Add(int64(p.sizes.Len()))
 				<-proceed
 				return failure
 			})
@@ -54,4 +54,32 @@ func TestSkimmingFindsEachPartitionOnce(t *testing.T) {
 	visit := func(tp cluster.TopicPartition, _ objstore.Info) { found = append(found, tp.Partition) }
 	require.NoError(t, skimPartitions(t.Context(), s.w, s.w.Layout.Root(), visit))
 	require.ElementsMatch(t, want, found)
+}
+
+func TestAGuardHoldsFewObjectsAtATime(t *testing.T) {
+	const partitions, objects, listedMax = 8, 50, 30
+	for _, failure := range []error{nil, objstore.ErrUnavailable} {
+		synctest.Test(t, func(t *testing.T) {
+			s, j := newScanner(t, "owner"), &job{}
+			w := s.source.w
+			w.Store = reportingStore{w.Store, j}
+			caughtUp, results := make(chan error), make(chan bool)
+			g := &Guard{cfg: GuardConfig{Metadata: s, CatchUp: func(context.Context) error { return <-caughtUp }}}
+			limit := newListingLimit(listedMax)
+			for n := range int32(partitions) {
+				part := s.source.at("t", n)
+				part.fill("t", objects-1)
+				go func() {
+					ahead, _ := g.compare(t.Context(), w, part.tp, limit)
+					results <- ahead
+				}()
+			}
+			synctest.Wait()
+			require.LessOrEqual(t, int(j.report().ListedObjects), objects+listedMax+partitions)
+			for range partitions {
+				caughtUp <- failure
+				require.Equal(t, failure == nil, <-results)
+			}
+		})
+	}
 }

@@ -29,12 +29,11 @@ type loadedPartition struct {
 	producer cluster.ProducerID
 }
 
-func newLoadedPartition(tp cluster.TopicPartition, sizes map[string]int64) *loadedPartition {
+func newLoadedPartition(tp cluster.TopicPartition, sizes manifest.Sizes) *loadedPartition {
 	return &loadedPartition{storedPartition: storedPartition{
 		tp:      tp,
 		summary: catalog.NewSummary(),
 		sizes:   sizes,
-		found:   map[string]candidateSegment{},
 	}}
 }
 
@@ -73,7 +72,7 @@ func (p *loadedPartition) readObjects(ctx context.Context, w manifest.Writer, kn
 		return err
 	}
 	for p.recoveredChain = p.buildSegmentChain(); len(p.segments) > 0; p.recoveredChain = p.buildSegmentChain() {
-		last := p.segments[len(p.segments)-1]
+		last := p.segments[len(p.segments)-1].unpack()
 		x, err := segmentobject.ReadIndex(ctx, w.Store, last.Key, last.Object)
 		if err == nil {
 			err = checkIndex(w.Layout, p.tp, last.Key, x)
@@ -85,14 +84,14 @@ func (p *loadedPartition) readObjects(ctx context.Context, w manifest.Writer, kn
 		if err := p.recordAndIgnoreDamageError(err); err != nil {
 			return err
 		}
-		delete(p.sizes, last.Key)
+		p.sizes.Delete(last.Key)
 	}
 	p.ahead = p.replacesCatalog || p.manifest != nil && (p.manifest.LogStart > p.summary.LogStart || p.manifestEnd() > p.summary.RemoteEnd)
 	for _, seg := range p.segments {
 		if p.ahead {
 			break
 		}
-		_, announced, err := known.Find(p.tp, seg.ID)
+		_, announced, err := known.Find(p.tp, seg.id())
 		if err != nil {
 			return err
 		}

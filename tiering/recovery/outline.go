@@ -39,18 +39,18 @@ func (r manifestRef) read(ctx context.Context, w manifest.Writer) (*manifest.Man
 type chainOutline struct {
 	base, end cluster.Offset
 	// exceptions are the segments that come from a footer, or were extended over lost offsets.
-	exceptions []request.RestoredSegment
+	exceptions segmentList
 	// manifest is nil if all segments are exceptions.
 	manifest *manifestRef
 }
 
-func (s *storedPartition) outlineOf(segments []request.RestoredSegment) (o chainOutline) {
+func (s *storedPartition) outlineOf(segments segmentList) (o chainOutline) {
 	if len(segments) == 0 {
 		return o
 	}
 	o.base, o.end = segments[0].Base, segments[len(segments)-1].End
 	for _, seg := range segments {
-		if c := s.found[seg.Key]; c.rank != inManifestRank || c.Base != seg.Base {
+		if seg.rank != inManifestRank {
 			o.exceptions = append(o.exceptions, seg)
 		}
 	}
@@ -65,7 +65,7 @@ func (o chainOutline) replay(ctx context.Context, w manifest.Writer, add func(re
 	next, exceptions := o.base, o.exceptions
 	addExceptions := func() error {
 		for ; len(exceptions) > 0 && exceptions[0].Base == next; exceptions = exceptions[1:] {
-			if err := add(exceptions[0]); err != nil {
+			if err := add(exceptions[0].unpack()); err != nil {
 				return err
 			}
 			next = exceptions[0].End

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"iter"
+	"slices"
 
 	"strandline/metadata/request"
 	"strandline/metadata/watch"
@@ -50,7 +51,7 @@ func (s reportingStore) List(ctx context.Context, prefix, after string) iter.Seq
 	}
 }
 
-// reportingMetadata counts the objects that one partition adopts as progress.
+// reportingMetadata counts the objects that one partition adopts as progress. It bounds the time of each request.
 type reportingMetadata struct {
 	watch.Watch
 	job            *job
@@ -58,9 +59,11 @@ type reportingMetadata struct {
 }
 
 func (m *reportingMetadata) Submit(ctx context.Context, req request.Request) (request.Result, error) {
+	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
+	defer cancel()
 	result, err := m.Watch.Submit(ctx, req)
 	if adopted, ok := req.(request.AdoptObjects); ok && err == nil {
-		t := totalsOf(adopted.Segments)
+		t := totalsOf(slices.Values(adopted.Segments))
 		m.objects += t.objects
 		m.bytes += t.bytes
 		m.job.advance(t.objects, t.bytes)

@@ -1,12 +1,10 @@
 package recovery
 
 import (
-	"maps"
 	"slices"
 
 	"strandline/broker/storage/locallog"
 	"strandline/internal/cluster"
-	"strandline/metadata/request"
 	"strandline/tiering/manifest"
 )
 
@@ -20,8 +18,14 @@ type recoveredChain struct {
 }
 
 // missingKeys returns the keys of the candidates that the store lacks, or has with another size.
-func (s *storedPartition) missingKeys() []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.found)), func(key string) bool { return s.sizes[key] == s.found[key].Object.ObjectBytes })
+func (s *storedPartition) missingKeys() (keys []string) {
+	for seg := range s.found.list().unpacked {
+		if s.sizes.Of(seg.Key) != seg.Object.ObjectBytes {
+			keys = append(keys, seg.Key)
+		}
+	}
+	slices.Sort(keys)
+	return keys
 }
 
 // manifestEnd returns the end offset of the records that should exist according to the manifest.
@@ -44,14 +48,13 @@ func (p *loadedPartition) buildSegmentChain() recoveredChain {
 	} else if first, ok := p.firstBase(); ok && p.summary.LiveCount == 0 {
 		start = max(start, first)
 	}
-	usable := make([]candidateSegment, 0, len(p.found))
-	for key, c := range p.found {
+	usable := slices.DeleteFunc(p.found.list(), func(c *candidateSegment) bool {
+		s := c.unpack()
 		// Skip an object that a former owner finished uploading after a takeover: its epoch is far below the manifest's.
-		superseded := c.rank != inManifestRank && p.manifest != nil && c.LeaderEpoch+leaderEpochGap/2 < p.manifest.WriterEpoch()
-		if p.sizes[key] == c.Object.ObjectBytes && !superseded {
-			usable = append(usable, c)
-		}
-	}
+		superseded := c.rank != inManifestRank && p.manifest != nil &&
+			s.LeaderEpoch+leaderEpochGap/2 < p.manifest.WriterEpoch()
+		return superseded || p.sizes.Of(s.Key) != s.Object.ObjectBytes
+	})
 	l := recoveredChain{segmentChain: buildSegmentChain(p.summary, start, nil, usable)}
 	if p.manifestDamaged || p.manifest == nil && p.summary.LiveCount == 0 && p.unusableEnd > 0 {
 		promised = max(promised, p.unusableEnd)
@@ -70,7 +73,7 @@ func (p *loadedPartition) buildSegmentChain() recoveredChain {
 
 // firstBase returns the lowest base offset of the listed segment objects.
 func (s *storedPartition) firstBase() (first cluster.Offset, found bool) {
-	for key := range s.sizes {
+	for key := range s.sizes.All() {
 		if base, ok := manifest.SegmentBase(key); ok && (!found || base < first) {
 			first, found = base, true
 		}
@@ -81,9 +84,10 @@ func (s *storedPartition) firstBase() (first cluster.Offset, found bool) {
 // endAtUnfinishedUpload drops the segments that follow an unfinished upload. That is the first offset gap, at or
 // after from, that is followed only by parallel uploads (manifest.IsOverlappingUpload).
 func (l *recoveredChain) endAtUnfinishedUpload(from cluster.Offset) {
+	beganInTurn := func(s *candidateSegment) bool { return !manifest.IsOverlappingUpload(s.id()) }
 	for gap, lost := range l.lost {
-		kept := slices.IndexFunc(l.segments, func(s request.RestoredSegment) bool { return s.End > lost.From })
-		if lost.From < from || kept < 0 || slices.ContainsFunc(l.segments[kept:], func(s request.RestoredSegment) bool { return !manifest.IsOverlappingUpload(s.ID) }) {
+		kept := slices.IndexFunc(l.segments, func(s *candidateSegment) bool { return s.End > lost.From })
+		if lost.From < from || kept < 0 || slices.ContainsFunc(l.segments[kept:], beganInTurn) {
 			continue
 		}
 		l.skippedObjects = len(l.segments) - kept

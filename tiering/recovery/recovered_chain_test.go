@@ -8,6 +8,7 @@ import (
 
 	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
+	"strandline/metadata/request"
 	"strandline/tiering/manifest"
 )
 
@@ -37,9 +38,10 @@ func TestLinkWithoutALocalLog(t *testing.T) {
 		"an upload from before a recovery":   {"nu", false, leaderEpochGap, "0-10 lost []"},
 	} {
 		p := loadedPartition{manifestDamaged: c.damaged}
-		p.summary, p.sizes, p.found = catalog.NewSummary(), map[string]int64{}, map[string]candidateSegment{}
+		p.summary = catalog.NewSummary()
 		for i, kind := range c.objects {
-			var o candidateSegment
+			var o request.RestoredSegment
+			var rank int64
 			o.Base, o.End, o.Key, o.Object.ObjectBytes = cluster.Offset(10*i), cluster.Offset(10*i+10), fmt.Sprintf("%d-x.seg", 10*i), 1
 			switch kind {
 			case '-':
@@ -47,15 +49,16 @@ func TestLinkWithoutALocalLog(t *testing.T) {
 			case 'a':
 				o.ID = manifest.MarkOverlappingUpload(o.ID)
 			case 'n', 'm':
-				o.rank, p.manifest = inManifestRank, &manifest.Manifest{RemoteEnd: o.End, Version: manifest.Version{LeaderEpoch: c.epoch}}
+				rank = inManifestRank
+				p.manifest = &manifest.Manifest{RemoteEnd: o.End, Version: manifest.Version{LeaderEpoch: c.epoch}}
 			}
 			if kind != 'm' {
-				p.sizes[o.Key] = 1
+				p.sizes.Set(o.Key, 1)
 			}
 			if kind == 'r' {
 				p.unusableEnd = o.End
 			} else {
-				p.found[o.Key] = o
+				p.found.put(o, rank)
 			}
 		}
 		l := p.buildSegmentChain()

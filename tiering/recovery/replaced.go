@@ -33,31 +33,35 @@ type unlistedObjects struct {
 func (p *loadedPartition) classifyUnreferencedObjects(
 	ctx context.Context, w manifest.Writer, known watch.Catalog, thorough bool, onProgress func(),
 ) error {
-	unnamed := maps.Clone(p.sizes)
+	unnamed := p.sizes.Clone()
 	for _, s := range p.segments {
-		delete(unnamed, s.Key)
+		unnamed.Delete(s.key())
 	}
 	for s, err := range known.Segments(p.tp, 0) {
 		if err != nil {
 			return err
 		}
-		delete(unnamed, s.Key)
+		unnamed.Delete(s.Key)
 		onProgress()
 	}
 	under := map[int][]string{} // keys of the covered objects, by the index of their rewrite in p.segments
-	for _, key := range slices.Sorted(maps.Keys(unnamed)) {
+	for key := range unnamed.All() {
 		base, isSegment := manifest.SegmentBase(key)
 		if !isSegment {
 			continue
 		}
 		p.staying++
 		i := sort.Search(len(p.segments), func(i int) bool { return p.segments[i].End > base })
-		if p.replacesCatalog && len(p.lost) == 0 && i < len(p.segments) && p.segments[i].Base <= base && (p.segments[i].Object.Rewritten || p.segments[i].Generation > 0) {
+		if !p.replacesCatalog || len(p.lost) > 0 || i == len(p.segments) {
+			continue
+		}
+		if s := p.segments[i].unpack(); s.Base <= base && (s.Object.Rewritten || s.Generation > 0) {
 			under[i] = append(under[i], key)
 		}
 	}
 	for _, i := range slices.Sorted(maps.Keys(under)) {
-		rewrite, err := segmentobject.ReadIndex(ctx, w.Store, p.segments[i].Key, p.segments[i].Object)
+		s := p.segments[i].unpack()
+		rewrite, err := segmentobject.ReadIndex(ctx, w.Store, s.Key, s.Object)
 		if err == nil && thorough {
 			if err = drain(rewrite.Batches(ctx, w.Store), onProgress); err == nil && rewrite.HasKeyBlock() {
 				err = drain(rewrite.Keys(ctx, w.Store), onProgress)
@@ -91,7 +95,7 @@ func (p *loadedPartition) collectReplaced(
 		if len(p.replaced) == replacedObjectsMax {
 			break
 		}
-		x, err := segmentobject.OpenIndex(ctx, w.Store, key, p.sizes[key])
+		x, err := segmentobject.OpenIndex(ctx, w.Store, key, p.sizes.Of(key))
 		onProgress()
 		if isDamage(err) || errors.Is(err, objstore.ErrArchived) {
 			continue

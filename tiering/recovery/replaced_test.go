@@ -41,7 +41,7 @@ func TestOnlyALaterRewriteOfTheSameRecordsReplacesAnObject(t *testing.T) {
 func TestNoRestoredOffsetLiesPastTheEnd(t *testing.T) {
 	s := storedPartition{replacesCatalog: true, manifest: &manifest.Manifest{Generation: 2, Floor: 30}}
 	kept := request.RestoredSegment{SegmentSpan: request.SegmentSpan{End: 10}, FilteredAt: 30}
-	chain := segmentChain{segments: []request.RestoredSegment{kept}}
+	chain := segmentChain{segments: segmentList{newCandidate(kept, 0)}}
 	var requests []request.Request
 	require.NoError(t, s.restorationOf(chain).run(1, chain.each, func(r request.Request) error {
 		requests = append(requests, r)

@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"fmt"
+	"iter"
 	"sort"
 	"strings"
 
@@ -41,7 +42,7 @@ type scannedPartition struct {
 }
 
 func newScannedPartition(tp cluster.TopicPartition) *scannedPartition {
-	return newLoadedPartition(tp, nil).condense()
+	return newLoadedPartition(tp, manifest.Sizes{}).condense()
 }
 
 type lostRange struct {
@@ -55,9 +56,10 @@ type segmentTotals struct {
 	newestMs       int64 // the highest record timestamp, or -1
 }
 
-func totalsOf(segments []request.RestoredSegment) segmentTotals {
-	t := segmentTotals{objects: int64(len(segments)), newestMs: -1}
-	for _, s := range segments {
+func totalsOf(segments iter.Seq[request.RestoredSegment]) segmentTotals {
+	t := segmentTotals{newestMs: -1}
+	for s := range segments {
+		t.objects++
 		t.bytes += s.Object.ObjectBytes
 		t.newestMs = max(t.newestMs, s.Object.MaxTimestamp)
 	}
@@ -84,7 +86,7 @@ func (p *loadedPartition) condense() *scannedPartition {
 		ahead:          p.ahead,
 		start:          p.start,
 		end:            p.end,
-		segmentTotals:  totalsOf(p.segments),
+		segmentTotals:  totalsOf(p.segments.unpacked),
 		epoch:          p.leaderEpoch(p.segments),
 		producer:       p.producer,
 		lost:           p.explainLosses(),
@@ -94,7 +96,7 @@ func (p *loadedPartition) condense() *scannedPartition {
 		restoration:    p.restorationOf(p.segmentChain),
 		chain:          p.outlineOf(p.segments),
 	}
-	for _, c := range p.found {
+	for _, c := range p.found.list() {
 		if c.rank != inManifestRank {
 			out.uploadedMs = max(out.uploadedMs, c.rank)
 		}
@@ -111,7 +113,7 @@ func (p *loadedPartition) explainLosses() (all []lostRange) {
 	for _, key := range p.missingKeys() {
 		base, _ := manifest.SegmentBase(key)
 		first := sort.Search(len(p.lost), func(i int) bool { return p.lost[i].To > base })
-		for i := first; i < len(p.lost) && p.lost[i].From < p.found[key].End; i++ {
+		for i := first; i < len(p.lost) && p.lost[i].From < p.found.get(key).End; i++ {
 			missing[i] = append(missing[i], key)
 		}
 	}

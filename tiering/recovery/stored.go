@@ -22,12 +22,12 @@ type storedPartition struct {
 	tp      cluster.TopicPartition
 	summary catalog.Summary
 	// sizes maps the key of each of the partition's objects to its size.
-	sizes    map[string]int64
+	sizes    manifest.Sizes
 	manifest *manifest.Manifest // nil if there is none
 	// replacesCatalog is set if the manifest has a higher generation, so its segments replace all those in the
 	// catalog (V7). summary is then reset to have no segments.
 	replacesCatalog bool
-	found           map[string]candidateSegment // by key
+	found           candidateSet
 	// unusableEnd is the highest end offset of the objects that no manifest lists and that cannot be restored from
 	// their footers, because they are damaged, rewritten or imported.
 	unusableEnd cluster.Offset
@@ -53,7 +53,7 @@ func (s *storedPartition) recordAndIgnoreDamageError(err error) error {
 
 // addManifestSegments finds the segments of a manifest that the catalog lacks.
 func (s *storedPartition) addManifestSegments(ctx context.Context, w manifest.Writer, m *manifest.Manifest) error {
-	s.manifest, s.found = m, map[string]candidateSegment{}
+	s.manifest, s.found = m, candidateSet{}
 	switch {
 	case m == nil, m.Generation < s.summary.Generation: // the catalog has replaced some of the manifest's objects
 		return nil
@@ -67,8 +67,7 @@ func (s *storedPartition) addManifestSegments(ctx context.Context, w manifest.Wr
 			return err
 		}
 		if seg.Base >= s.summary.RemoteEnd {
-			restored := segmentToRestore(w.Layout, seg)
-			s.found[restored.Key] = candidateSegment{restored, inManifestRank}
+			s.found.put(segmentToRestore(w.Layout, seg), inManifestRank)
 		}
 	}
 	return nil
@@ -95,7 +94,7 @@ func segmentToRestore(l manifest.Layout, seg manifest.Segment) request.RestoredS
 // manifestKeys returns the keys of the listed manifests, the oldest first.
 func (s *storedPartition) manifestKeys(l manifest.Layout) (keys []string) {
 	prefix := l.ManifestPrefix(s.tp)
-	for key := range s.sizes {
+	for key := range s.sizes.All() {
 		if strings.HasPrefix(key, prefix) {
 			keys = append(keys, key)
 		}
@@ -113,9 +112,9 @@ func (s *storedPartition) readFooters(ctx context.Context, w manifest.Writer, kn
 	if m := s.manifest; m != nil && m.Compacted() && m.Generation >= s.summary.Generation {
 		from = max(from, m.RemoteEnd) // unlisted objects below the manifest's end were replaced
 	}
-	for key, size := range s.sizes {
+	for key, size := range s.sizes.All() {
 		base, isSegment := manifest.SegmentBase(key)
-		if _, named := s.found[key]; named || !isSegment || base < from {
+		if !isSegment || base < from || s.found.get(key) != nil {
 			continue
 		}
 		x, err := segmentobject.OpenIndex(ctx, w.Store, key, size)
@@ -139,18 +138,18 @@ func (s *storedPartition) readFooters(ctx context.Context, w manifest.Writer, kn
 			s.unusableEnd = max(s.unusableEnd, f.End)
 		case key == w.Layout.SegmentKey(cluster.TopicPartition{Topic: f.Topic, Partition: f.Partition}, f.Base, f.Segment):
 			span := request.SegmentSpan{ID: f.Segment, Base: f.Base, End: f.End, LeaderEpoch: f.LeaderEpoch, Location: w.Layout.Location, Key: key}
-			s.found[key] = candidateSegment{request.RestoredSegment{SegmentSpan: span, Object: x.Summary()}, f.Created.UnixMilli()}
+			s.found.put(request.RestoredSegment{SegmentSpan: span, Object: x.Summary()}, f.Created.UnixMilli())
 		}
 	}
 	return nil
 }
 
 // leaderEpoch returns the highest leader epoch in the partition's manifest and the given segments.
-func (s *storedPartition) leaderEpoch(segments []request.RestoredSegment) (highest cluster.LeaderEpoch) {
+func (s *storedPartition) leaderEpoch(segments segmentList) (highest cluster.LeaderEpoch) {
 	if s.manifest != nil {
 		highest = max(highest, s.manifest.WriterEpoch())
 	}
-	for _, seg := range segments {
+	for seg := range segments.unpacked {
 		highest = max(highest, seg.LeaderEpoch, seg.Object.LastEpoch)
 	}
 	return highest

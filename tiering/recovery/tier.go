@@ -132,15 +132,15 @@ func (r *Recovery) newPartitionPlan(t *checkpointTopic, n int32) *partitionPlan 
 
 // scanPartition plans one partition from its manifest and from the footers of later objects.
 func (r *Recovery) scanPartition(ctx context.Context, w manifest.Writer, part *partitionPlan) error {
-	sizes := map[string]int64{}
+	var sizes manifest.Sizes
 	for info, err := range w.Store.List(ctx, w.Layout.PartitionPrefix(part.tp), "") {
 		if err != nil {
 			return err
 		}
-		sizes[info.Key] = info.Bytes
+		sizes.Set(info.Key, info.Bytes)
 	}
 	sum := part.summary
-	if len(sizes) == 0 {
+	if sizes.Len() == 0 {
 		part.manifestKnown = true
 		if !part.tiered {
 			part.lost = nil // never tiered: the hole has nothing to do with the metadata
@@ -154,7 +154,7 @@ func (r *Recovery) scanPartition(ctx context.Context, w manifest.Writer, part *p
 		for _, err := range part.damaged {
 			r.cfg.Logger.Warn("the repair skips a damaged or missing object", "err", err)
 		}
-		part.sizes, part.found = nil, nil
+		part.sizes, part.found = manifest.Sizes{}, candidateSet{}
 		part.manifest = headerOf(part.manifest)
 	}()
 	if err := r.readManifest(ctx, w, part); err != nil {
@@ -166,9 +166,10 @@ func (r *Recovery) scanPartition(ctx context.Context, w manifest.Writer, part *p
 	if err := part.readFooters(ctx, w, r.cfg.Metadata.Catalog()); err != nil {
 		return err
 	}
-	var usable []candidateSegment
-	for key, c := range part.found {
-		ok, err := r.agreesWithLog(ctx, w.Store, part, c, sizes[key])
+	var usable segmentList
+	found := part.found.list()
+	for _, c := range found {
+		ok, err := r.agreesWithLog(ctx, w.Store, part, c.unpack(), sizes.Of(c.key()))
 		if err != nil {
 			return err
 		}
@@ -180,7 +181,7 @@ func (r *Recovery) scanPartition(ctx context.Context, w manifest.Writer, part *p
 	if part.manifest == nil || part.manifest.LogStart <= part.start {
 		return nil
 	}
-	if part.storeContinuesLog() || r.rescan && len(usable) == len(part.found) && r.mayApplyManifestLogStart(part) {
+	if part.storeContinuesLog() || r.rescan && len(usable) == len(found) && r.mayApplyManifestLogStart(part) {
 		part.useManifestLogStart(usable)
 	}
 	return nil
@@ -190,13 +191,13 @@ func (r *Recovery) scanPartition(ctx context.Context, w manifest.Writer, part *p
 // match the local log (V3), so the store then holds a newer state of this same log.
 func (part *partitionPlan) storeContinuesLog() bool {
 	n := len(part.bases)
-	return n > 0 && slices.ContainsFunc(part.segments, func(s request.RestoredSegment) bool {
+	return n > 0 && slices.ContainsFunc(part.segments, func(s *candidateSegment) bool {
 		return s.Base <= part.bases[n-1] && part.bases[n-1] < s.End
 	})
 }
 
 // useManifestLogStart rebuilds the chain of segments from the manifest's log start offset.
-func (part *partitionPlan) useManifestLogStart(usable []candidateSegment) {
+func (part *partitionPlan) useManifestLogStart(usable segmentList) {
 	pastLog := part.storeContinuesLog() && part.manifest.LogStart >= part.segments[len(part.segments)-1].End
 	part.trimmed, part.segmentChain = true, buildSegmentChain(part.summary, part.manifest.LogStart, part.bases, usable)
 	if pastLog && len(part.segments) == 0 {
@@ -235,7 +236,9 @@ func (r *Recovery) readManifest(ctx context.Context, w manifest.Writer, part *pa
 
 // agreesWithLog reports whether an object matches the local log (V3). A local segment is deleted once an
 // object covers it, so that object must not be missing or come from a copy of this broker with other records.
-func (r *Recovery) agreesWithLog(ctx context.Context, store objstore.Store, part *partitionPlan, c candidateSegment, storedBytes int64) (bool, error) {
+func (r *Recovery) agreesWithLog(
+	ctx context.Context, store objstore.Store, part *partitionPlan, c request.RestoredSegment, storedBytes int64,
+) (bool, error) {
 	bases := part.bases
 	if len(bases) > 0 && c.End <= bases[0] {
 		return true, nil // if the object is missing, reads report its key until it is restored

@@ -9,7 +9,6 @@ import (
 
 	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
-	"strandline/metadata/request"
 	"strandline/tiering/manifest"
 )
 
@@ -18,7 +17,7 @@ type View struct {
 	Manifest *manifest.Manifest
 	// Start and End are the offsets that an attached partition serves. Segments and skipped cover them without a gap.
 	Start, End cluster.Offset
-	Segments   []request.RestoredSegment
+	Segments   segmentList
 	// skipped holds the runs that were not read, because the catalog lists their segments already.
 	skipped []manifest.RunRef
 }
@@ -36,18 +35,18 @@ func ReadView(ctx context.Context, w manifest.Writer, m *manifest.Manifest, adop
 	}
 	// A manifest's list is read after its offsets, so retention and uploads may have moved on in between.
 	v := &View{Manifest: m, Start: max(m.LogStart, m.LiveStart), skipped: skipped}
-	for key, c := range stored.found {
-		if !strings.HasSuffix(key, c.ID.String()+manifest.SegmentSuffix) {
-			return nil, damaged("it names %q, which is not the object of segment %s", key, c.ID)
+	for _, c := range stored.found.list() {
+		if key := c.key(); !strings.HasSuffix(key, c.id().String()+manifest.SegmentSuffix) {
+			return nil, damaged("it names %q, which is not the object of segment %s", key, c.id())
 		}
 		if c.End > v.Start {
-			v.Segments = append(v.Segments, c.RestoredSegment)
+			v.Segments = append(v.Segments, c)
 		}
 	}
-	slices.SortFunc(v.Segments, func(a, b request.RestoredSegment) int { return cmp.Compare(a.Base, b.Base) })
+	slices.SortFunc(v.Segments, func(a, b *candidateSegment) int { return cmp.Compare(a.Base, b.Base) })
 	v.End = v.pastSkipped(v.Start)
 	epoch := cluster.NoLeaderEpoch
-	for _, s := range v.Segments {
+	for s := range v.Segments.unpacked {
 		switch o := s.Object; {
 		case s.Base > v.End || (s.Base < v.End && v.End > v.Start):
 			return nil, damaged("a segment with the offsets [%d, %d) follows offset %d", s.Base, s.End, v.End)
@@ -68,5 +67,5 @@ func (v *View) lastEpoch() cluster.LeaderEpoch {
 	if len(v.Segments) == 0 {
 		return cluster.NoLeaderEpoch
 	}
-	return v.Segments[len(v.Segments)-1].Object.LastEpoch
+	return v.Segments[len(v.Segments)-1].unpack().Object.LastEpoch
 }

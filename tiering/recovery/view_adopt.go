@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,14 +29,25 @@ const (
 // ErrSourceDiffers means that a manifest does not continue what an attached partition has served.
 var ErrSourceDiffers = errors.New("the source no longer has the records that were served here; attach it in a new cluster")
 
+// adoption is a request.AdoptObjects whose segments stay packed until it is sent.
+type adoption struct {
+	logStart, remoteEnd cluster.Offset
+	segments            segmentList
+}
+
+func (a adoption) unpack() request.AdoptObjects {
+	segments := slices.Collect(a.segments.unpacked)
+	return request.AdoptObjects{LogStart: a.logStart, RemoteEnd: a.remoteEnd, Segments: segments}
+}
+
 // AdoptView makes an attached partition list the objects of a view (A3), and returns the catalog's new generation.
 //
 // generation is the catalog's from before the view's manifest was listed. If the catalog has changed since, it may hold a later
 // manifest, and AdoptView fails with request.ErrInvalidSegmentState.
 func AdoptView(ctx context.Context, store objstore.Store, meta watch.Watch, tp cluster.TopicPartition, generation int64, v *View) (int64, error) {
 	var sum catalog.Summary
-	var ours []catalog.Segment
-	var expiries []request.AdoptObjects
+	var ours []counterpart
+	var expiries []adoption
 	err := meta.Catalog().View(tp, func(current catalog.Summary, r catalog.Reader) (err error) {
 		sum = current
 		if ours, err = v.counterparts(sum, r); err != nil {
@@ -68,7 +80,8 @@ func AdoptView(ctx context.Context, store objstore.Store, meta watch.Watch, tp c
 			return 0, err
 		}
 	}
-	for _, r := range slices.Concat(expiries, requests) {
+	for _, a := range slices.Concat(expiries, requests) {
+		r := a.unpack()
 		r.Partition = tp
 		r.LeaderEpoch = epoch
 		r.Generation = generation
@@ -81,14 +94,14 @@ func AdoptView(ctx context.Context, store objstore.Store, meta watch.Watch, tp c
 }
 
 // expiryRequests returns the requests that move the log start towards an offset, until one command can expire the rest.
-func expiryRequests(sum catalog.Summary, r catalog.Reader, to cluster.Offset) (steps []request.AdoptObjects, _ error) {
+func expiryRequests(sum catalog.Summary, r catalog.Reader, to cluster.Offset) (steps []adoption, _ error) {
 	from := sum.LogStart
 	for {
 		end, err := catalog.ExpiryStep(sum, r, from, to, catalog.MaxExpiredPerCommand)
 		if err != nil || end == to {
 			return steps, err
 		}
-		steps = append(steps, request.AdoptObjects{LogStart: end, RemoteEnd: sum.RemoteEnd})
+		steps = append(steps, adoption{logStart: end, remoteEnd: sum.RemoteEnd})
 		from = end
 	}
 }
@@ -103,7 +116,7 @@ func checkViewContinues(ctx context.Context, store objstore.Store, sum catalog.S
 	if sum.LiveCount == 0 || last < v.Start || v.skips(last) {
 		return nil
 	}
-	theirs := v.Segments[sort.Search(len(v.Segments), func(i int) bool { return v.Segments[i].End > last })]
+	theirs := v.Segments[sort.Search(len(v.Segments), func(i int) bool { return v.Segments[i].End > last })].unpack()
 	epoch := theirs.Object.LastEpoch
 	if theirs.End > sum.RemoteEnd && theirs.Object.FirstEpoch != epoch { // the source has merged objects across our end
 		index, err := segmentobject.ReadIndex(ctx, store, theirs.Key, theirs.Object)
@@ -123,30 +136,34 @@ func checkViewContinues(ctx context.Context, store objstore.Store, sum catalog.S
 //
 // A difference that is too large for one command goes in by rising offsets, cut where both lists have a boundary. A tombstone or
 // marker follows the records that it ends, so no reader finds those records after it has gone.
-func adoptionRequests(sum catalog.Summary, ours []catalog.Segment, v *View) ([]request.AdoptObjects, error) {
+func adoptionRequests(sum catalog.Summary, ours []counterpart, v *View) ([]adoption, error) {
 	start := max(sum.LogStart, v.Start)
-	byEnd := make(map[cluster.Offset]catalog.Segment, len(ours))
-	for _, s := range ours {
-		byEnd[s.End] = s
+	endingAt := func(end cluster.Offset) (counterpart, bool) {
+		i, found := sort.Find(len(ours), func(i int) int { return cmp.Compare(end, ours[i].end) })
+		if !found {
+			return counterpart{}, false
+		}
+		return ours[i], true
 	}
-	added := slices.DeleteFunc(slices.Clone(v.Segments), func(s request.RestoredSegment) bool {
+	added := slices.DeleteFunc(slices.Clone(v.Segments), func(s *candidateSegment) bool {
 		if planted.On(planted.AttachKeepsReplacedObject) && s.End <= sum.RemoteEnd {
 			return true
 		}
-		have := byEnd[s.End]
-		return s.End <= start || have.ID == s.ID && have.Base == s.Base
+		have, _ := endingAt(s.End)
+		return s.End <= start || have == counterpart{s.id(), s.Base, s.End}
 	})
 	if len(added) == 0 && start == sum.LogStart {
 		return nil, nil
 	}
-	var requests []request.AdoptObjects
+	var requests []adoption
 	for end := max(sum.RemoteEnd, start); len(added) > 0 || len(requests) == 0; {
 		cut, size := 0, 0
-		for i, s := range added {
+		for i, c := range added {
+			s := c.unpack()
 			if size += segmentRecordBytesMax + len(s.Key) + len(s.Location); size > adoptionBytesMax {
 				break
 			}
-			if _, shared := byEnd[s.End]; shared || s.End >= sum.RemoteEnd {
+			if _, shared := endingAt(s.End); shared || s.End >= sum.RemoteEnd {
 				cut = i + 1
 				end = max(end, s.End)
 			}
@@ -154,7 +171,7 @@ func adoptionRequests(sum catalog.Summary, ours []catalog.Segment, v *View) ([]r
 		if cut == 0 && len(added) > 0 {
 			return nil, fmt.Errorf("it has cut the offsets from %d on into too many other objects: %w", added[0].Base, ErrSourceDiffers)
 		}
-		requests = append(requests, request.AdoptObjects{LogStart: start, RemoteEnd: end, Segments: added[:cut]})
+		requests = append(requests, adoption{start, end, added[:cut]})
 		added = added[cut:]
 	}
 	return requests, nil

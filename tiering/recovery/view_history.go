@@ -44,7 +44,7 @@ func (c *viewChoice) end() cluster.Offset {
 // history searches the manifests of one partition of the source.
 type history struct {
 	w      manifest.Writer
-	sizes  map[string]int64 // of the objects that a listing has shown
+	sizes  manifest.Sizes // of the objects that a listing has shown
 	listed []manifest.ListedManifest
 	read   map[string]*manifest.Manifest // by key; nil for a damaged one
 	damage map[string]error
@@ -71,7 +71,7 @@ func chooseView(ctx context.Context, w manifest.Writer, p *storedPartition, asOf
 		if h.failure != nil && !errors.Is(h.failure, objstore.ErrNotFound) {
 			return nil, h.failure
 		}
-		if h.failure == nil && c.lost == nil && (len(h.listed) > 0 || len(h.sizes) == 0) {
+		if h.failure == nil && c.lost == nil && (len(h.listed) > 0 || h.sizes.Len() == 0) {
 			return c, nil
 		}
 		again, err := w.List(ctx, p.tp)
@@ -191,8 +191,8 @@ func (h *history) asLoss(err error) error {
 
 // checkObjectsExist asks the store about the objects that the listing lacks, since the manifest may be later than the listing.
 func (h *history) checkObjectsExist(ctx context.Context, v *View) error {
-	for _, s := range v.Segments {
-		size, listed := h.sizes[s.Key]
+	for s := range v.Segments.unpacked {
+		size, listed := h.sizes.Lookup(s.Key)
 		if !listed {
 			info, err := h.w.Store.Head(ctx, s.Key)
 			if err != nil {
@@ -228,7 +228,8 @@ func (h *history) checkNothingWasUploaded(ctx context.Context, asOfMs int64) (lo
 	if len(v.Segments) == 0 {
 		return nil
 	}
-	first, err := segmentobject.ReadIndex(ctx, h.w.Store, v.Segments[0].Key, v.Segments[0].Object)
+	s := v.Segments[0].unpack()
+	first, err := segmentobject.ReadIndex(ctx, h.w.Store, s.Key, s.Object)
 	if err != nil {
 		return h.asLoss(err)
 	}

@@ -50,9 +50,15 @@ func (v *View) pastSkipped(o cluster.Offset) cluster.Offset {
 	return o
 }
 
+// counterpart identifies a live segment of the catalog.
+type counterpart struct {
+	id        cluster.SegmentID
+	base, end cluster.Offset
+}
+
 // counterparts returns the catalog's segments that the view's Segments must be compared with. It reads none that the
 // view has expired or skipped.
-func (v *View) counterparts(sum catalog.Summary, r catalog.Reader) (ours []catalog.Segment, _ error) {
+func (v *View) counterparts(sum catalog.Summary, r catalog.Reader) (ours []counterpart, _ error) {
 	read := func(from, to cluster.Offset) error {
 		if from >= to {
 			return nil
@@ -61,7 +67,7 @@ func (v *View) counterparts(sum catalog.Summary, r catalog.Reader) (ours []catal
 			if err != nil || s.Base >= to {
 				return err
 			}
-			ours = append(ours, s)
+			ours = append(ours, counterpart{s.ID, s.Base, s.End})
 		}
 		return nil
 	}

@@ -63,10 +63,10 @@ func (s *sourceStore) write(m *manifest.Manifest) string {
 }
 
 func (s *sourceStore) listing() *storedPartition {
-	p := &storedPartition{tp: s.tp, sizes: map[string]int64{}}
+	p := &storedPartition{tp: s.tp}
 	for info, err := range s.w.Store.List(context.Background(), s.w.Layout.PartitionPrefix(s.tp), "") {
 		require.NoError(s.t, err)
-		p.sizes[info.Key] = info.Bytes
+		p.sizes.Set(info.Key, info.Bytes)
 	}
 	return p
 }
@@ -210,11 +210,18 @@ func (l *attachedList) LiveFrom(o cluster.Offset) iter.Seq2[catalog.Segment, err
 	}
 }
 
+func (l *attachedList) counterparts() []counterpart {
+	ours, err := (&View{}).counterparts(l.sum, l)
+	require.NoError(l.t, err)
+	return ours
+}
+
 // adopt applies the requests for a view, and checks the list after each. It returns their number.
 func (l *attachedList) adopt(v *View) int {
-	requests, err := adoptionRequests(l.sum, l.segments, v)
+	requests, err := adoptionRequests(l.sum, l.counterparts(), v)
 	require.NoError(l.t, err)
-	for _, r := range requests {
+	for _, a := range requests {
+		r := a.unpack()
 		ev := catalog.AdoptedEvent{LeaderEpoch: manifest.EpochMax + 1, Generation: l.sum.Generation, LogStart: r.LogStart, RemoteEnd: r.RemoteEnd, Segments: r.Segments}
 		require.LessOrEqual(l.t, command.Size(command.SegmentChanged{Event: ev}), command.RecordsMaxBytes)
 		edit, err := catalog.Apply(catalog.Context{LeaderEpoch: ev.LeaderEpoch}, l.sum, l, ev)
@@ -234,15 +241,17 @@ func (l *attachedList) adopt(v *View) int {
 		}
 	}
 	require.Equal(l.t, []cluster.Offset{v.Start, v.End}, []cluster.Offset{l.sum.LogStart, l.sum.RemoteEnd})
-	require.True(l.t, slices.EqualFunc(l.segments, v.Segments, func(a catalog.Segment, b request.RestoredSegment) bool { return a.SegmentSpan == b.SegmentSpan }))
+	require.True(l.t, slices.EqualFunc(l.segments, v.Segments, func(a catalog.Segment, b *candidateSegment) bool {
+		return a.SegmentSpan == b.unpack().SegmentSpan
+	}))
 	return len(requests)
 }
 
-func viewSegment(base, end cluster.Offset, maxTimestamp int64) request.RestoredSegment {
-	return request.RestoredSegment{
+func viewSegment(base, end cluster.Offset, maxTimestamp int64) *candidateSegment {
+	return newCandidate(request.RestoredSegment{
 		SegmentSpan: request.SegmentSpan{ID: cluster.SegmentID(cluster.NewUUID()), Base: base, End: end, Location: "loc", Key: string(make([]byte, 900))},
 		Object:      request.ObjectSummary{ObjectBytes: 1, SegmentBytes: 1, IndexPosition: 1, MaxTimestamp: maxTimestamp},
-	}
+	}, inManifestRank)
 }
 
 func TestAListFollowsUploadsMergesAndRetention(t *testing.T) {
@@ -255,7 +264,7 @@ func TestAListFollowsUploadsMergesAndRetention(t *testing.T) {
 		case random.IntN(6) == 0:
 			v.Start += cluster.Offset(random.IntN(25))
 			v.End = max(v.End, v.Start)
-			v.Segments = slices.DeleteFunc(v.Segments, func(s request.RestoredSegment) bool { return s.End <= v.Start })
+			v.Segments = slices.DeleteFunc(v.Segments, func(s *candidateSegment) bool { return s.End <= v.Start })
 		default:
 			from := random.IntN(n)
 			to := min(n, from+1+random.IntN(2))
@@ -279,17 +288,18 @@ func TestALargeChangeIsCutAtCommonBoundaries(t *testing.T) {
 	l := &attachedList{t: t, sum: catalog.NewSummary()}
 	require.Greater(t, l.adopt(cutEvery(10, 0)), 1)
 	require.Greater(t, l.adopt(cutEvery(6, 0)), 1)
-	_, err := adoptionRequests(l.sum, l.segments, cutEvery(6, 1))
+	_, err := adoptionRequests(l.sum, l.counterparts(), cutEvery(6, 1))
 	require.ErrorIs(t, err, ErrSourceDiffers)
 }
 
 func TestAViewMustContinueWhatWasServed(t *testing.T) {
 	l := &attachedList{t: t, sum: catalog.NewSummary()}
-	l.adopt(&View{End: 10, Segments: []request.RestoredSegment{viewSegment(0, 10, 0)}})
+	l.adopt(&View{End: 10, Segments: segmentList{viewSegment(0, 10, 0)}})
 	check := func(start, end cluster.Offset, epoch cluster.LeaderEpoch) error {
-		s := viewSegment(start, end, 0)
+		s := viewSegment(start, end, 0).unpack()
 		s.Object.FirstEpoch, s.Object.LastEpoch = epoch, epoch
-		return checkViewContinues(t.Context(), nil, l.sum, &View{Start: start, End: end, Segments: []request.RestoredSegment{s}})
+		v := &View{Start: start, End: end, Segments: segmentList{newCandidate(s, 0)}}
+		return checkViewContinues(t.Context(), nil, l.sum, v)
 	}
 	require.NoError(t, check(0, 15, 0))
 	require.NoError(t, check(10, 15, 1000), "our last offset has expired")
