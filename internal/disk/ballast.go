@@ -234,8 +234,8 @@ func (b *Ballast) release(timesCreated int64, cause error) (retry bool) {
 	}
 	usage, _ := b.Usage(path.Dir(b.cfg.Name))
 	say("the disk of "+b.cfg.Of+" is full: its reserve is used now, and "+b.cfg.Effect,
-		"dir", path.Dir(b.cfg.Name), "reserve_bytes", usage.FreeBytes, "err", cause,
-		"remedy", "free space on this file system: delete topics or records, or what others have put there")
+		"dir", path.Dir(b.cfg.Name), "free_bytes", usage.FreeBytes, "err", cause,
+		"remedy", "free space or inodes (see df and df -i): delete topics, records or other programs' files")
 	return true
 }
 
