@@ -36,6 +36,8 @@ type workload struct {
 	topic string
 	// deletes says that retention must be deleting from the topic during the rounds.
 	deletes bool
+	// refills has the page cache filled before each counted turn. It is for a load whose cost is mostly new pages.
+	refills bool
 	// step and round are the lengths of a turn, during the warm-up and after it.
 	step, round time.Duration
 	// warmUpMax bounds Kafka's warm-up. The bounds together keep the run within half an hour.
@@ -67,6 +69,7 @@ func (c *comparison) compare(b *testing.B, w workload) map[*side]figures {
 		w.round = time.Second
 		w.warmUpMax = 5 * time.Second
 	}
+	c.filler.fill(b) // not for each step, because it can take longer than a turn
 	c.warmKafka(b, w)
 	c.warmStrandline(b, w)
 	results := map[*side]figures{}
@@ -76,6 +79,10 @@ func (c *comparison) compare(b *testing.B, w workload) map[*side]figures {
 		starts[s] = s.logStart(b, w.topic)
 	}
 	for _, s := range c.inTurns(comparedRounds) {
+		unix.Sync()
+		if w.refills {
+			c.filler.fill(b)
+		}
 		c.settle(b)
 		for unit, value := range c.takeTurn(b, w, s, true) {
 			results[s].note(unit, value)
@@ -117,7 +124,6 @@ func (c *comparison) warmStrandline(b *testing.B, w workload) {
 // warmKafka runs the load until isWarm holds, and prints the series.
 func (c *comparison) warmKafka(b *testing.B, w workload) {
 	var costs, compiling []float64
-	c.filler.fill(b) // the first time is slow, and must not count against the bound
 	began := time.Now()
 	for !isWarm(costs, compiling) || !w.isFilled(b, c.kafka) {
 		if time.Since(began) >= w.warmUpMax {
@@ -154,8 +160,6 @@ func (c *comparison) takeTurn(b *testing.B, w workload, s *side, counted bool) m
 		phase, lasting = "round", w.round
 	}
 	for attempt := 1; ; attempt++ {
-		unix.Sync()
-		c.filler.fill(b)
 		t := &turn{
 			side:        s,
 			leaderAddrs: s.leaders(b, w.topic),

@@ -68,6 +68,7 @@ func (c *comparison) produce(b *testing.B) {
 		name:      "produce to one broker",
 		topic:     topic,
 		deletes:   true,
+		refills:   true,
 		step:      3 * time.Second,
 		round:     4 * time.Second,
 		warmUpMax: 130 * time.Second,
