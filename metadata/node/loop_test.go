@@ -62,6 +62,21 @@ func (c trio) setSyncTimes(controller, followers time.Duration) {
 	c.b.syncTime.Store(int64(followers))
 }
 
+func TestCloseDoesNotWaitForFollowersWithHungDisks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const hang = 30 * time.Second
+		c := startTrio(t)
+		c.setSyncTimes(0, hang)
+		defer time.Sleep(hang)
+		defer c.setSyncTimes(0, 0)
+		own, _ := c.boss.Image().Broker(c.boss.id)
+		require.Error(t, c.boss.try(slowSync, request.AllocateProducerIDs{Broker: c.boss.id, Epoch: own.Epoch}))
+		began := time.Now()
+		require.NoError(t, c.boss.Close())
+		require.Less(t, time.Since(began), 6*time.Second)
+	})
+}
+
 func TestChangesShareSyncs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startTrio(t)

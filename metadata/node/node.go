@@ -185,6 +185,10 @@ func (c nodeCatalog) SubscribeCatalog(fn func(tp cluster.TopicPartition)) (cance
 	return c.dispatch.subscribeCatalog(fn)
 }
 
+// commitWaitAtClose bounds how long Close waits for commands in flight. They may never commit: a follower whose disk
+// hangs still answers heartbeats, so this node goes on leading.
+const commitWaitAtClose = 3 * time.Second
+
 // Close answers the requests in flight and stops the node. After a fatal error it leaves
 // the stores open. A second Close returns the same result.
 func (n *Node) Close() error {
@@ -195,6 +199,8 @@ func (n *Node) Close() error {
 func (n *Node) shutDown() error {
 	if n.loop != nil {
 		n.HandOver(n.live.ctx)
+		giveUp := time.AfterFunc(commitWaitAtClose, n.quorum.StopWaiting)
+		defer giveUp.Stop()
 	}
 	n.StopForwarding()
 	n.live.cancel()

@@ -41,12 +41,18 @@ func (q *Quorum) Barrier() error {
 	return translateRaftError(future.Error())
 }
 
-// failAtStop makes the wait for a future end when the quorum stops. Raft never answers what is in its queues then.
+// StopWaiting makes all unanswered proposals and barriers fail with ErrOutcomeUnknown, later ones too. It is for a
+// node that is about to close the quorum.
+func (q *Quorum) StopWaiting() {
+	q.endWaits.Do(func() { close(q.waitsEnded) })
+}
+
+// failAtStop makes the wait for a future end with StopWaiting. A stopped Raft never answers what is in its queues.
 //
 // Raft's futures have an exported field for this, but their type is private and Raft leaves the field empty for
 // proposals. A future without the field has already failed. TestStopAnswersQueuedProposals notices if that changes.
 func (q *Quorum) failAtStop(future raft.Future) {
 	if field := reflect.Indirect(reflect.ValueOf(future)).FieldByName("ShutdownCh"); field.CanSet() {
-		field.Set(reflect.ValueOf(q.stop))
+		field.Set(reflect.ValueOf(q.waitsEnded))
 	}
 }

@@ -96,6 +96,8 @@ type Quorum struct {
 	due        chan struct{} // a snapshot is due
 	stop       chan struct{}
 	done       sync.WaitGroup
+	waitsEnded chan struct{} // closed by StopWaiting
+	endWaits   sync.Once
 	close      sync.Once
 	closeErr   error
 	backoff    electionBackoff
@@ -123,7 +125,7 @@ func Open(cfg Config) (*Quorum, error) {
 	}
 	q := &Quorum{
 		cfg: cfg, log: cfg.Logger,
-		notify: make(chan bool, 1), due: make(chan struct{}, 1), stop: make(chan struct{}),
+		notify: make(chan bool, 1), due: make(chan struct{}, 1), stop: make(chan struct{}), waitsEnded: make(chan struct{}),
 		changed: make(chan struct{}), elected: make(chan struct{}),
 	}
 	db, err := store.Open(store.Config{
@@ -424,6 +426,7 @@ func (q *Quorum) Close() error {
 			err = errors.Join(q.transport.Close(), stopped.Error())
 			q.transport.drainHeartbeats()
 		}
+		q.StopWaiting()
 		close(q.stop)
 		q.done.Wait()
 		q.closeErr = errors.Join(err, q.db.Close())
@@ -439,6 +442,7 @@ func (q *Quorum) Abandon() {
 			q.raft.Shutdown()
 			q.closeErr = q.transport.Close()
 		}
+		q.StopWaiting()
 		close(q.stop)
 	})
 }
