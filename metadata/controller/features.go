@@ -49,6 +49,8 @@ func (c *Controller) raiseMetadataLevel(level, transactionVersion cluster.Featur
 	}
 	purpose := "transactions; releases without them"
 	switch level {
+	case image.UpkeepLevel:
+		purpose = "a cluster-wide recovery window, stored findings and balancing by load; releases without them"
 	case image.AttachLevel:
 		purpose = "attached and protected topics; releases without them"
 	case image.RepairLevel:
@@ -126,6 +128,8 @@ func (c *Controller) metadataLevelRefusalReason(want, currentLevel cluster.Featu
 		return c.img.TransactionsUnsupportedReason()
 	case want == image.CompactionLevel:
 		return c.img.CompactionUnsupportedReason()
+	case want == image.UpkeepLevel:
+		return c.img.UpkeepUnsupportedReason("The update")
 	case want == image.AttachLevel:
 		return c.img.AttachUnsupportedReason()
 	case want == image.RepairLevel:

@@ -102,7 +102,7 @@ func TestEnvelope(t *testing.T) {
 	_, _, err = l.img.Apply(Position{Index: l.index + 1, Term: 1}, command.Command{ControllerEpoch: 1, Records: []command.Record{command.ControllerStarted{}}})
 	require.ErrorContains(t, err, "cannot start")
 	_, _, err = l.img.Apply(Position{Index: l.index + 1, Term: 1}, command.Command{Level: command.Level + 1, ControllerEpoch: 1, Sequence: l.seq + 1})
-	require.ErrorContains(t, err, "supports level 7")
+	require.ErrorContains(t, err, "supports level 8")
 	l.refused("first record", command.ProducerIDsAllocated{Next: 5}, command.ControllerStarted{})
 	l.refused("has an id", command.ClusterCreated{ClusterID: "d"})
 	l.startController()

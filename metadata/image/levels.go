@@ -38,6 +38,16 @@ func (i *Image) RepairUnsupportedReason() string {
 	return i.levelUnsupportedReason("Repairs of objects need", RepairLevel)
 }
 
+// UpkeepLevel is the metadata format version needed for a cluster-wide recovery window, for stored reports of damage
+// and loss, and for balancing by load. The first use of one of them upgrades the cluster to it.
+const UpkeepLevel cluster.FeatureLevel = 8
+
+// UpkeepUnsupportedReason says why a feature of UpkeepLevel cannot be used yet, or "". The feature's name starts the
+// message, and is a singular noun.
+func (i *Image) UpkeepUnsupportedReason(feature string) string {
+	return i.levelUnsupportedReason(feature+" needs", UpkeepLevel)
+}
+
 // levelUnsupportedReason returns a message that lists the nodes that do not support a metadata level,
 // or "". A node that is down is judged by the build that it last ran. Its level gives its version,
 // because early releases do not report their numbers.
