@@ -164,6 +164,9 @@ func (b *bench) requireNoStrays(where string) {
 	names, err := b.fs.List(logDir)
 	require.NoError(b.t, err)
 	for _, name := range names {
+		if name == locallog.InventoryName {
+			continue
+		}
 		for _, part := range []string{segment.CleanedSuffix, segment.SwapSuffix, ".replaced", ".tmp"} {
 			require.NotContains(b.t, name, part, where)
 		}

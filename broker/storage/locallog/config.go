@@ -100,4 +100,6 @@ type Settings struct {
 	FlushInterval time.Duration
 	// FileDeleteDelay is how long a removed segment's files remain on disk with the .deleted suffix.
 	FileDeleteDelay time.Duration
+	// KeepInventory makes the log list its sealed segments for LostSegments. A compacted log always does.
+	KeepInventory bool
 }

@@ -3,7 +3,8 @@
 //
 // Owns: the files of the directory (segments with their indexes, producer
 // snapshots, leader-epoch-checkpoint) in Apache Kafka's formats and layout, see
-// broker/storage/segment/FORMAT.md, and compaction-checkpoint, which is ours; rolling,
+// broker/storage/segment/FORMAT.md, and two of our own: the compaction checkpoint and the inventory;
+// rolling,
 // reading, flushing, recovery after an unclean stop, truncation, local trimming,
 // the exchange of sealed segments for rewritten or shortened ones, and new ones before the first;
 // the producer state, aborted
@@ -21,7 +22,7 @@
 // caller at a time removes segments: with DeleteSealedBelow, TruncateTo, Reset, Close, or a
 // Rewrite from Prepare to Finish. The partition serialises both groups. All other methods
 // are safe for concurrent use. mu is never held over I/O. A second lock is held while a
-// transaction index is rebuilt.
+// transaction index is rebuilt, and a third while the inventory is written.
 //
 // Errors: ErrOffsetOutOfRange, ErrNotLocal, ErrClosed, ErrNoSpace (nothing was
 // written, or not all that a Flush needs; may be tried again), ErrStorage (sticky:
@@ -65,4 +66,7 @@
 //   - L13 A roll syncs nothing, unless unsyncedSegmentsMax segments await their sync. The new
 //     segment's name is durable before its records count as flushed, and before the previous
 //     segment gets its snapshot, is uploaded, is rewritten or is removed.
+//   - L14 The inventory lists a segment only once it is sealed and durable, and drops it durably before
+//     it is removed or changed. A lost segment stays listed until a trim or truncation has passed it.
+//     A missing or unreadable inventory proves nothing.
 package locallog

@@ -39,7 +39,11 @@ func (l *Log) Flush(ctx context.Context) error {
 				l.unlockSync(own)
 				return err
 			}
+			syncedEnd := l.SyncedSealedEnd()
 			err = l.handleSyncError(l.sync())
+			if err == nil && l.SyncedSealedEnd() > syncedEnd {
+				l.listSegments()
+			}
 			l.unlockSync(own)
 			if err != nil {
 				return err

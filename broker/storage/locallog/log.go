@@ -29,6 +29,9 @@ type Log struct {
 
 	// missing holds the offset gaps between segments that Open found.
 	missing []MissingRange
+	// lostSegments holds the segments of the inventory that Open did not find.
+	lostSegments []MissingRange
+	inventory    inventoryFile
 	// segments is replaced as a whole, so that readers need no lock. A roll and a trim may run at once, so they
 	// hold mu from loading the list until they have replaced it.
 	segments atomic.Pointer[segmentList]

@@ -82,9 +82,13 @@ func (l *Log) open() error {
 	if err != nil {
 		return err
 	}
+	if err := l.checkInventory(); err != nil {
+		return err
+	}
 	if err := l.initOffsetsFromSegments(); err != nil {
 		return err
 	}
+	l.listSegments()
 	if !l.FlushNeeded() {
 		l.removeSyncMark()
 	}
@@ -154,7 +158,7 @@ func (l *Log) cleanUpFolder() ([]cluster.Offset, error) {
 func isLeftover(name string) bool {
 	for _, suffix := range []string{segment.DeletedSuffix, segment.CleanedSuffix, segment.SwapSuffix, ".tmp"} {
 		if strings.HasSuffix(name, suffix) {
-			return true
+			return name != InventoryName
 		}
 	}
 	return false
@@ -270,6 +274,7 @@ func (l *Log) Close(clean bool) error {
 	own := l.lockSync()
 	if clean && l.closeErr == nil {
 		l.removeSyncMark()
+		l.listSegments()
 	}
 	l.closed.Store(true)
 	l.unlockSync(own)

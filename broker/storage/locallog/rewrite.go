@@ -210,6 +210,11 @@ func (rw *Rewrite) Prepare(removedBelow cluster.Offset) error {
 	if err != nil {
 		return l.rewriteError("rewrite: write "+CompactionCheckpointName, err)
 	}
+	l.setRewriting(true)
+	if err := l.unlistSegments(rw.old); err != nil {
+		l.setRewriting(false)
+		return l.rewriteError("rewrite: write "+InventoryName, err)
+	}
 	l.runTestHook(StepRewriteCleaned)
 	if err := rw.swap(); err != nil {
 		return l.fail("rewrite: swap", err)
@@ -358,6 +363,8 @@ func (rw *Rewrite) Finish() error {
 	if err != nil {
 		return l.fail("rewrite: finish", err)
 	}
+	l.setRewriting(false)
+	l.listSegments()
 	return nil
 }
 

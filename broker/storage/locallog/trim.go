@@ -67,6 +67,10 @@ func (l *Log) removeSegmentsOldestFirst(segs []*segment.Segment) error {
 	if err := l.syncFolder(); err != nil {
 		return err
 	}
+	first := l.segments.Load().first().Base()
+	if err := l.unlist(func(f segmentFile, _ cluster.Offset) bool { return f.base < first }); err != nil {
+		return err
+	}
 	due := l.now().Add(l.settings.Load().FileDeleteDelay)
 	for _, s := range segs {
 		if err := l.removeFiles(s, due); err != nil {

@@ -60,6 +60,9 @@ func (l *Log) truncate(segs []*segment.Segment, i int, end cluster.Offset) error
 	}
 	_, unreadable := cut.Aborted()
 	trusted := unreadable == nil && cut.CheckForLostTxnIndex() == nil && !cut.TxnIndexSuspect()
+	if err := l.unlistSegments(segs[i:]); err != nil {
+		return err
+	}
 	flushed := l.flushed.Load()
 	l.setEnd(end, cut.Base())
 	if err := l.removeSegmentsNewestFirst(segs[i+1:], l.now().Add(l.settings.Load().FileDeleteDelay)); err != nil {
@@ -88,7 +91,8 @@ func (l *Log) truncate(segs []*segment.Segment, i int, end cluster.Offset) error
 	}
 	l.flushed.Store(min(flushed, int64(active.Next())))
 	l.publishSegments(fresh)
-	return nil
+	// Lost segments come last: until the later segments are gone, a crash would leave a hole without evidence.
+	return l.unlist(func(_ segmentFile, next cluster.Offset) bool { return next > active.Next() })
 }
 
 // truncateDerivedState durably truncates the producer snapshots and leader epochs to end, and makes end the log end offset.
@@ -183,6 +187,9 @@ func (l *Log) Reset(start cluster.Offset, epochs []leaderepoch.Entry, snapshot [
 }
 
 func (l *Log) reset(start cluster.Offset, epochs *leaderepoch.List, producers *producerstate.Manager) error {
+	if err := l.unlistSegments(l.segments.Load().list); err != nil {
+		return err
+	}
 	l.setEnd(min(l.EndOffset(), start), 0)
 	if err := l.removeSegmentsNewestFirst(l.segments.Load().list, l.now().Add(l.settings.Load().FileDeleteDelay)); err != nil {
 		return err
@@ -219,5 +226,5 @@ func (l *Log) reset(start cluster.Offset, epochs *leaderepoch.List, producers *p
 	}
 	l.mu.Unlock()
 	l.publishSegments([]*segment.Segment{active})
-	return nil
+	return l.unlist(func(segmentFile, cluster.Offset) bool { return true }) // the lost segments, as in truncate
 }
