@@ -306,6 +306,7 @@ func (m *Manager) openReplica(settings config.Topic, f folder, o openOptions) *r
 		}
 		r.role = &roleState{hole: minKnownOffset(firstOffsetToRefetch(settings, cfg, log), firstLostOffsetAfterReopen(o, cfg, log)), notified: partition.Leadership{Leader: cluster.NoBroker, LeaderEpoch: cluster.NoLeaderEpoch}}
 		r.role.incomplete.Store(o.changed && r.role.hole != cluster.NoOffset)
+		r.role.keepsLogStart.Store(r.role.hole != cluster.NoOffset)
 		home := r.home
 		r.p = partition.New(partition.Config{
 			TopicPartition: tp, Topic: f.Key.Topic, Self: m.self, Settings: settings, Log: log, HighWatermark: mark,
@@ -404,35 +405,45 @@ func openFailureAdvice(f folder, err error) string {
 	return "repair the disk and restart; the folder is kept as it is"
 }
 
-// logMissingOffsetRanges logs the offset ranges that are missing between segments. Compaction also leaves such gaps.
+// logMissingOffsetRanges logs the offset ranges that are missing after the first segment.
 func (m *Manager) logMissingOffsetRanges(settings config.Topic, f folder, log *locallog.Log) {
-	if !gapsMeanLostSegments(settings, log) {
-		return
-	}
-	for _, gone := range log.LostRanges() {
+	for _, gone := range provenLosses(settings, log) {
+		if gone.To <= log.LocalStartOffset() {
+			continue
+		}
 		m.cfg.Logger.Error("records are missing: a segment was lost or cut short; the rest is served", "partition", f.Key.String(), "dir", f.dir.Path, "from", gone.From, "to", gone.To-1)
 	}
 }
 
-// logLostLeadingOffsets logs an error if offsets are missing between the checkpointed log start offset and the first segment.
-// That gap means data loss: retention checkpoints the new start before it removes a segment, and compaction keeps the first
-// base offset. If the catalog holds the log start offset, the partition reports the gap instead.
+// logLostLeadingOffsets logs an error if the log has lost its first segment. If the catalog holds the log start offset,
+// the partition reports the gap instead.
 func (m *Manager) logLostLeadingOffsets(settings config.Topic, f folder, cfg locallog.Config, log *locallog.Log) {
 	first := log.LocalStartOffset()
-	if !f.dir.StartsCertain || cfg.LogStart == cluster.NoOffset || cfg.LogStart >= first || m.logStartInCatalog(f.TopicPartition()) {
+	lost := log.LostSegments()
+	listed := len(lost) > 0 && lost[0].To <= first
+	checkpointed := f.dir.StartsCertain && startsPastCheckpoint(settings, cfg, log)
+	if (!listed && !checkpointed) || m.logStartInCatalog(f.TopicPartition()) {
 		return
+	}
+	m.cfg.Logger.Error("records are missing: the first segment was lost; the log starts after them",
+		"partition", f.Key.String(), "dir", f.dir.Path, "from", max(cfg.LogStart, 0), "to", first-1)
+}
+
+// startsPastCheckpoint reports whether offsets are missing between the checkpointed log start offset and the first
+// segment. That gap means data loss: retention checkpoints the new start before it removes a segment, and compaction
+// keeps the first base offset.
+func startsPastCheckpoint(settings config.Topic, cfg locallog.Config, log *locallog.Log) bool {
+	if cfg.LogStart == cluster.NoOffset || cfg.LogStart >= log.LocalStartOffset() {
+		return false
 	}
 	// No records were lost: a follower that resets its log lowers its recovery point first and checkpoints its new start
 	// last.
 	if cfg.RecoveryPoint <= cfg.LogStart {
-		return
+		return false
 	}
 	// No loss either: in earlier releases, a follower dropped its empty first segment if an offset gap overflowed an int32.
-	if (settings.CleanupPolicy.Compact() || log.Compacted()) && log.Segments()[0].Next-cfg.LogStart > math.MaxInt32 {
-		return
-	}
-	m.cfg.Logger.Error("records are missing: the first segment was lost; the log starts after them",
-		"partition", f.Key.String(), "dir", f.dir.Path, "from", cfg.LogStart, "to", first-1)
+	compacted := settings.CleanupPolicy.Compact() || log.Compacted()
+	return !compacted || log.Segments()[0].Next-cfg.LogStart <= math.MaxInt32
 }
 
 // logConfig returns the configuration and the high watermark for opening a

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/broker/partition"
+	"strandline/broker/storage/locallog"
 	"strandline/broker/storage/logdir"
 	"strandline/broker/storage/segment"
 	"strandline/internal/cluster"
@@ -90,6 +91,8 @@ func TestLostFirstSegment(t *testing.T) {
 		return again.log.String()
 	}
 	replaceLog := func(t *testing.T, fs disk.FS, first cluster.Offset) {
+		// A Reset empties the inventory first, and an earlier release removes it.
+		require.NoError(t, fs.Remove(path.Join(dir, "t-0", locallog.InventoryName)))
 		for _, base := range []cluster.Offset{0, 10, 20} {
 			require.NoError(t, fs.Remove(path.Join(dir, "t-0", segment.Name(base, segment.LogSuffix))))
 		}
@@ -113,6 +116,21 @@ func TestLostFirstSegment(t *testing.T) {
 			})
 		})
 	}
+	t.Run("lost before any checkpoint", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			fs := disktest.NewCrash(1)
+			n := startNode(t, fs, newController(t), nil, dir)
+			n.activate()
+			topic := n.ctl.create("t", 1, nil)
+			synctest.Wait()
+			n.produce(topic, 0, 10)
+			require.NoError(t, n.get(topic, 0).Roll())
+			synctest.Wait()
+			n.kill()
+			require.NoError(t, fs.Remove(path.Join(dir, "t-0", segment.Name(0, segment.LogSuffix))))
+			require.Regexp(t, alarm+`.* from=0 to=9\n`, nextStart(n, fs))
+		})
+	})
 	t.Run("retention, then a power loss", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			fs, n, topic := filled(t, "delete")

@@ -1,6 +1,7 @@
 package replicas
 
 import (
+	"cmp"
 	"slices"
 
 	"strandline/broker/storage/locallog"
@@ -71,16 +72,37 @@ func firstOffsetToRefetch(settings config.Topic, cfg locallog.Config, log *local
 	if dense && cfg.LogStart != cluster.NoOffset && needed < log.LocalStartOffset() {
 		return cfg.LogStart
 	}
-	for _, gone := range log.LostRanges() {
-		if gone.To > needed && (dense || gone.To > log.EndOffset()) {
-			return gone.From
+	for _, gone := range provenLosses(settings, log) {
+		if gone.To <= needed {
+			continue
 		}
+		if gone.From < log.LocalStartOffset() {
+			return max(cfg.LogStart, 0)
+		}
+		return gone.From
 	}
 	return cluster.NoOffset
 }
 
+// provenLosses returns the offset ranges that a log lacked when it was opened and that compaction cannot explain, in
+// order. A gap is more exact than the inventory, which names a whole segment even if it was only cut short.
+func provenLosses(settings config.Topic, log *locallog.Log) []locallog.MissingRange {
+	losses := log.LostRanges()
+	if !gapsMeanLostSegments(settings, log) {
+		losses = slices.DeleteFunc(losses, func(gap locallog.MissingRange) bool { return gap.To <= log.EndOffset() })
+	}
+	for _, lost := range log.LostSegments() {
+		overlaps := func(gap locallog.MissingRange) bool { return gap.From < lost.To && lost.From < gap.To }
+		if !slices.ContainsFunc(losses, overlaps) {
+			losses = append(losses, lost)
+		}
+	}
+	slices.SortFunc(losses, func(a, b locallog.MissingRange) int { return cmp.Compare(a.From, b.From) })
+	return losses
+}
+
 // gapsMeanLostSegments reports whether the offset gaps in Log.LostRanges indicate lost segments. They do not in a locally
-// compacted log, where gaps are normal and only a missing tail proves a loss.
+// compacted log, where gaps are normal.
 func gapsMeanLostSegments(settings config.Topic, log *locallog.Log) bool {
 	return settings.Tiered || !settings.CleanupPolicy.Compact() && !log.Compacted()
 }
@@ -104,6 +126,7 @@ func (m *Manager) refetchLostSegment(r *replica, want *image.Partition) error {
 	}
 	r.role.hole = cluster.NoOffset
 	r.role.incomplete.Store(false)
+	r.role.keepsLogStart.Store(false)
 	return nil
 }
 

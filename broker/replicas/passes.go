@@ -202,7 +202,12 @@ var (
 // raiseCheckpoint raises a replica's offset in a checkpoint, unless the replica is no longer hosted.
 func (m *Manager) raiseCheckpoint(c checkpointKind, r *replica) {
 	c.file(r.dir).Raise(r.Key, func() (cluster.Offset, bool) {
-		return c.offset(r.p.Checkpoints()), m.hosted.lookup(r.TopicPartition()) == r
+		keepsLogStart := r.role.keepsLogStart.Load() // first, because the log is shortened before this changes
+		offsets := r.p.Checkpoints()
+		if keepsLogStart {
+			offsets.LogStart = 0
+		}
+		return c.offset(offsets), m.hosted.lookup(r.TopicPartition()) == r
 	})
 }
 

@@ -134,6 +134,38 @@ func TestLostSegmentIsReportedAndFetchedAgain(t *testing.T) {
 	}
 }
 
+func TestLossOutlastsRestartsBeforeRegistration(t *testing.T) {
+	for _, policy := range []string{"delete", "compact"} {
+		for _, base := range []cluster.Offset{0, 10, 20} {
+			synctest.Test(t, func(t *testing.T) {
+				fs := disktest.NewCrash(1)
+				n, _ := withPeer(t, fs)
+				configs := map[string]string{"internal.segment.bytes": "300", "cleanup.policy": policy}
+				tp := cluster.TopicPartition{Topic: n.ctl.create("new", 1, configs)}
+				n.ctl.place(tp, self, self, peer)
+				for range 3 {
+					n.produce(tp.Topic, 0, 10)
+				}
+				n.stop()
+				require.NoError(t, fs.Remove(oneDir+"/new-0/"+segment.Name(base, segment.LogSuffix)))
+				n.ctl.place(tp, peer, self, peer)
+				n = n.next(fs)
+				time.Sleep(2 * time.Minute)
+				n.stop()
+
+				n = n.next(fs)
+				require.Equal(t, []cluster.TopicPartition{tp}, n.m.IncompleteReplicas(), "%s, %d", policy, base)
+				n.rejoin()
+				at, _ := n.get(tp.Topic, 0).FetchPosition()
+				require.Equal(t, base, at.Offset)
+				require.Zero(t, at.LogStartOffset)
+				n.stop()
+				require.Empty(t, n.next(fs).m.IncompleteReplicas())
+			})
+		}
+	}
+}
+
 // A power loss before a log's first sync can lose the first segment and keep the second. A replica that took the
 // second for its log start would pass that offset on to the others, once it leads.
 func TestUnsyncedFirstSegmentIsFetchedAgain(t *testing.T) {

@@ -32,6 +32,9 @@ type roleState struct {
 	hole      cluster.Offset // the first offset of a lost segment, or NoOffset
 	// incomplete is true if records were found missing after the broker registered. It needs no lock.
 	incomplete atomic.Bool
+	// keepsLogStart is true while hole is set. A log that lost its first segment starts too late, and a checkpoint of
+	// that offset would hide the loss from the next start. It needs no lock.
+	keepsLogStart atomic.Bool
 	// checked is the partition's metadata at the time verifyLeaderFiles last succeeded. It needs no lock.
 	checked atomic.Pointer[image.Partition]
 }

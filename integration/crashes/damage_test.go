@@ -51,7 +51,8 @@ var derived = map[string][]string{
 	"logs/*/*.index": {"flipped", "removed", "cut", "empty"}, "logs/*/*.timeindex": {"flipped", "removed", "cut", "empty"},
 	"logs/*/*.snapshot": {"flipped", "removed", "cut", "empty"}, "logs/*/leader-epoch-checkpoint": {"removed", "cut", "empty"},
 	"logs/*/compaction-checkpoint": {"cut", "empty"}, "logs/*-checkpoint": {"removed", "cut", "empty"},
-	"logs/*/*.log": {"copied"},
+	"logs/*/segment-inventory.tmp": {"flipped", "removed", "cut", "empty"},
+	"logs/*/*.log":                 {"copied"},
 }
 
 // kept is a compacted topic and groups that come and go, and what they are to be.
