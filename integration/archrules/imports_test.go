@@ -172,6 +172,11 @@ var table = map[string][]string{
 	"admin/txn":     {"admin/client", "admin/output"},
 	"admin/user":    {"admin/client"},
 
+	"admin/restore": append([]string{
+		"admin/topic", "broker/storage/recordbatch", "metadata/request",
+		"tiering/location", "tiering/manifest", "tiering/objstore", "tiering/recovery", "tiering/segmentobject",
+	}, family...),
+
 	"server/console": append([]string{
 		"broker/api", "broker/storage/recordbatch", "tiering/billing", "admin/cluster", "admin/consume", "admin/group",
 		"admin/produce", "admin/tier", "admin/topic", "admin/txn", "admin/acl", "admin/quota", "admin/user", "admin/mirror", "broker/mirror",
@@ -214,7 +219,7 @@ var table = map[string][]string{
 	"admin/client":            {"schema/rest", "admin/output", "admin/usage", "admin/configfile", "admin/report", "broker/api", "broker/security/clientauth", "schema/registryclient", "internal/keystore", "internal/peer"},
 	"cmd/strandline/security": append([]string{"admin/authority", "admin/configfile"}, family...),
 	"cmd/strandline/server":   append([]string{"server/httpauth", "server/serve", "internal/background", "tiering/recovery"}, family...),
-	"cmd/strandline/topic":    append([]string{"admin/topic", "metadata/placement"}, family...),
+	"cmd/strandline/topic":    append([]string{"admin/restore", "admin/topic", "metadata/placement", "tiering/recovery"}, family...),
 	"cmd/strandline/acl":      append([]string{"admin/acl", "broker/security/authorizer"}, family...),
 	"cmd/strandline/user":     append([]string{"admin/user"}, family...),
 	"cmd/strandline/group":    append([]string{"admin/group"}, family...),

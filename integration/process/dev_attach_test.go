@@ -55,7 +55,7 @@ func justNow(t *testing.T) string {
 
 func TestTheManualBringsDeletedRecordsBack(t *testing.T) {
 	w := newWorkshop(t)
-	production, store := startSource(t)
+	production, _ := startSource(t)
 	want, before := production.everything("orders"), justNow(t)
 	require.Len(t, want, 12)
 	production.does("", "topic", "alter", "orders", "--config", "retention.ms=1")
@@ -66,16 +66,9 @@ func TestTheManualBringsDeletedRecordsBack(t *testing.T) {
 	production.does("", "topic", "alter", "orders", "--delete-config", "retention.ms")
 	production.flush()
 
-	broker, admin := w.onFreePorts(), kit.FreeAddr(t)
-	w.env = append(w.env, "STRANDLINE_ADMIN_LISTENERS=http://"+admin, "STRANDLINE_BOOTSTRAP="+production.Addr, "STRANDLINE_ADMIN="+production.Admin)
+	w.env = append(w.env, "STRANDLINE_BOOTSTRAP="+production.Addr)
 	recipe := kit.Recipe(t, "../../docs/attach.md", "I deleted records by mistake", "sh")
-	for example, ours := range map[string]string{
-		"s3://events/prod": store, "2026-12-30T09:00:00Z": before, "localhost:9092": broker, "localhost:9644": admin, "prod:9092": production.Addr,
-	} {
-		require.Contains(t, recipe, example)
-		recipe = strings.ReplaceAll(recipe, example, ours)
-	}
-	defer w.stopBrokers()
+	recipe = strings.ReplaceAll(recipe, "2026-12-30T09:00Z", before)
 	w.run("sh", "-ec", recipe)
 	require.Equal(t, want, production.everything("orders-restored"))
 }

@@ -86,12 +86,15 @@ func (e lossError) Error() string { return "nothing was attached: " + e.plan.Los
 
 func (lossError) Is(target error) bool { return target == errDataLossNotAccepted }
 
-// ParseAsOf returns the time of --as-of in milliseconds since 1970. It takes RFC 3339, or @ and milliseconds.
+// ParseAsOf returns the time of --as-of in milliseconds since 1970. It takes RFC 3339 with or without seconds,
+// or @ and milliseconds.
 func ParseAsOf(text string) (int64, error) {
 	var ms int64
 	if digits, ok := strings.CutPrefix(text, "@"); ok {
 		ms, _ = strconv.ParseInt(digits, 10, 64)
 	} else if at, err := time.Parse(time.RFC3339, text); err == nil {
+		ms = at.UnixMilli()
+	} else if at, err := time.Parse("2006-01-02T15:04Z07:00", text); err == nil {
 		ms = at.UnixMilli()
 	}
 	switch {

@@ -52,6 +52,16 @@ type history struct {
 	failure error
 }
 
+func newHistory(w manifest.Writer, p *storedPartition) *history {
+	h := &history{w: w, sizes: p.sizes, read: map[string]*manifest.Manifest{}, damage: map[string]error{}}
+	for _, key := range p.manifestKeys(w.Layout) {
+		if version, ok := w.Layout.ParseManifestKey(p.tp, key); ok {
+			h.listed = append(h.listed, manifest.ListedManifest{Key: key, Version: version})
+		}
+	}
+	return h
+}
+
 func isUnreadable(err error) bool {
 	return errors.Is(err, manifest.ErrCorrupt) || errors.Is(err, manifest.ErrVersion) || errors.Is(err, segmentobject.ErrCorrupt)
 }
@@ -59,12 +69,7 @@ func isUnreadable(err error) bool {
 // chooseView selects the newest manifest that was created at or before a time, or the newest of all if asOfMs is 0. A running
 // source deletes manifests at any moment, so an absence counts only once another listing agrees.
 func chooseView(ctx context.Context, w manifest.Writer, p *storedPartition, asOfMs int64) (*viewChoice, error) {
-	h := &history{w: w, sizes: p.sizes, read: map[string]*manifest.Manifest{}, damage: map[string]error{}}
-	for _, key := range p.manifestKeys(w.Layout) {
-		if version, ok := w.Layout.ParseManifestKey(p.tp, key); ok {
-			h.listed = append(h.listed, manifest.ListedManifest{Key: key, Version: version})
-		}
-	}
+	h := newHistory(w, p)
 	for listings := 1; ; listings++ {
 		h.failure = nil
 		c := h.choose(ctx, asOfMs)

@@ -37,7 +37,7 @@ type topicFlags struct {
 
 func Command(c *client.Flags) *cobra.Command {
 	f := &topicFlags{Flags: c}
-	cmd := usage.AsCommandGroup(&cobra.Command{Use: "topic", Short: "Create, list, describe, alter, trim and delete topics"})
+	cmd := usage.AsCommandGroup(&cobra.Command{Use: "topic", Short: "Create, list, describe, alter, trim, restore and delete topics"})
 	c.AddTo(cmd)
 	create := &cobra.Command{
 		Use: "create NAME", Short: "Create a topic", Args: usage.ExactArgs(1, "one topic name"),
@@ -91,7 +91,7 @@ func Command(c *client.Flags) *cobra.Command {
 	del.Flags().BoolVar(&f.wait, "wait", false, "wait until the topic's objects are deleted too; only an explicit --timeout limits the wait")
 	alter.Flags().BoolVar(&f.force, "force", false, "add partitions even to "+cluster.TransactionsTopic)
 	del.Flags().BoolVar(&f.force, "force", false, "delete even "+cluster.TransactionsTopic)
-	cmd.AddCommand(create, list, describe, alter, newTrimCommand(c), del)
+	cmd.AddCommand(create, list, describe, alter, newTrimCommand(c), newRestoreCommand(c), del)
 	return cmd
 }
 

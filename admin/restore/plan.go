@@ -1,0 +1,186 @@
+package restore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"strandline/admin/client"
+	"strandline/admin/output"
+	"strandline/internal/cluster"
+	"strandline/tiering/recovery"
+)
+
+// ErrNothingToRestore means that the chosen time leads to no records, or to none of those that were deleted.
+var ErrNothingToRestore = errors.New("there is nothing to restore")
+
+// UntilNow is the UntilMs that takes every upload, whatever the clocks say.
+const UntilNow = math.MaxInt64
+
+// Request is what the operator asks for.
+type Request struct {
+	// Topic is a name or an id.
+	Topic string
+	// UntilMs is 0 if no later records are wanted.
+	AsOfMs, UntilMs int64
+	// Target may be empty for a plan. Replication and Configs apply if it has to be created.
+	Target      string
+	Replication int16
+	Configs     map[string]string
+	AcceptLoss  bool
+	// WriteTimeout bounds the write of one batch, with its retries.
+	WriteTimeout time.Duration
+}
+
+// Plan says what returns and what cannot.
+type Plan struct {
+	Topic      string          `json:"topic"`
+	TopicID    string          `json:"topicId"`
+	Store      string          `json:"store"`
+	AsOfMs     int64           `json:"asOfMs"`
+	Target     string          `json:"to,omitempty"`
+	Partitions []PlanPartition `json:"partitions"`
+	// Bytes is the size of the batches to read.
+	Bytes int64 `json:"bytes"`
+	// Lost stops a restore, unless the request accepts losses.
+	Lost     []string `json:"lost"`
+	Warnings []string `json:"warnings"`
+
+	request Request
+	topic   *recovery.PastTopic
+	content content
+	// missesDeletion says that the topic has lost records, and that the plan has only those that it kept.
+	missesDeletion bool
+}
+
+// PlanPartition gives offsets of the old topic. They include transaction markers, and aborted and compacted records.
+type PlanPartition struct {
+	Partition int32  `json:"partition"`
+	Returns   Ranges `json:"returns"`
+	// Deleted is the part of Returns that the old topic no longer has.
+	Deleted Ranges `json:"deleted"`
+	// Later are deleted offsets that a later --until adds. Missing are the other ones deleted since the chosen time.
+	Later   Ranges `json:"later"`
+	Missing Ranges `json:"missing"`
+}
+
+// content sums up the objects of a plan.
+type content struct {
+	oldestMs, newestMs, largestObjectBytes int64
+}
+
+// Plan reads the store's manifests, and changes nothing.
+func (s *Source) Plan(ctx context.Context, r Request) (*Plan, error) {
+	t, err := recovery.ReadPastTopic(ctx, s.manifests, r.Topic, r.AsOfMs, r.UntilMs)
+	if err != nil {
+		return nil, &client.ExplainedError{Err: err}
+	}
+	if t.Compacted() && r.UntilMs != 0 {
+		return nil, fmt.Errorf("%s is compacted, so later records would replace the restored values; "+
+			"leave out --until", t.Name)
+	}
+	now, err := s.readPresent(ctx, t.Name, t.ID)
+	if err != nil {
+		return nil, err
+	}
+	p := newPlan(r, t, now, s.own)
+	p.Store = s.manifests.Store.Location().String()
+	return p, nil
+}
+
+func newPlan(r Request, t *recovery.PastTopic, now present, ownStore bool) *Plan {
+	p := &Plan{
+		Topic:    t.Name,
+		TopicID:  t.ID.String(),
+		AsOfMs:   r.AsOfMs,
+		Target:   r.Target,
+		Lost:     []string{},
+		Warnings: []string{},
+		request:  r,
+		topic:    t,
+		content:  content{oldestMs: math.MaxInt64},
+	}
+	var deleted, later, missing int64
+	var startMoved, rewritten bool
+	for n, part := range t.Partitions {
+		logStart := max(part.LogStart, now.starts[int32(n)])
+		if now.deleted {
+			logStart = max(logStart, part.UploadedEnd)
+		}
+		out := p.addPartition(int32(n), part, logStart)
+		deleted += out.Deleted.count()
+		later += out.Later.count()
+		missing += out.Missing.count()
+		startMoved = startMoved || logStart > 0
+		rewritten = rewritten || part.Floor > 0
+	}
+	if later > 0 {
+		p.warn("--until now adds %s from later uploads", output.Pluralize(later, "deleted offset"))
+	}
+	if missing > 0 && t.Compacted() {
+		p.warn("a later --as-of may have the offsets that cannot return as of this time")
+	} else if missing > 0 {
+		p.warn("%s cannot return: deleted before the upload, or no longer in the store",
+			output.Pluralize(missing, "offset"))
+	}
+	if t.Deleted || now.deleted {
+		p.warn("the topic was deleted, and records that it had not uploaded cannot return; " +
+			"`strandline tier recover --topic` brings a topic back with its offsets")
+	}
+	switch {
+	case t.Compacted():
+		p.warn("the topic is compacted: a key's last good value is missing if it was uploaded after this time")
+	case deleted > 0 || rewritten || !ownStore:
+	case startMoved:
+		p.missesDeletion = true
+	case p.Bytes > 0:
+		p.warn("the topic has lost no record, so this is only a copy")
+	}
+	return p
+}
+
+func (p *Plan) addPartition(n int32, part recovery.PastPartition, logStart cluster.Offset) PlanPartition {
+	kept := Ranges{{From: logStart, To: math.MaxInt64}}
+	out := PlanPartition{Partition: n, Returns: part.Ranges()}
+	out.Deleted = out.Returns.without(kept)
+	out.Later = Ranges(part.Later).without(kept)
+	out.Missing = Ranges{{From: part.Start, To: logStart}}.without(out.Returns).without(out.Later)
+	p.Partitions = append(p.Partitions, out)
+	for _, s := range part.Objects {
+		p.Bytes += s.Object.SegmentBytes
+		p.content.largestObjectBytes = max(p.content.largestObjectBytes, s.Object.SegmentBytes)
+		p.content.newestMs = max(p.content.newestMs, s.Object.MaxTimestamp)
+		if s.Object.MinTimestamp >= 0 {
+			p.content.oldestMs = min(p.content.oldestMs, s.Object.MinTimestamp)
+		}
+	}
+	for _, loss := range part.Losses {
+		p.Lost = append(p.Lost, fmt.Sprintf("partition %d: %v", n, loss))
+	}
+	if part.CompactedLater {
+		p.warn("partition %d was compacted after this time, so some of its later records may be missing", n)
+	}
+	return out
+}
+
+func (p *Plan) warn(format string, args ...any) {
+	p.Warnings = append(p.Warnings, fmt.Sprintf(format, args...))
+}
+
+// Refusal returns why the plan must not be carried out, or nil.
+func (p *Plan) Refusal() error {
+	switch {
+	case p.Bytes == 0:
+		return fmt.Errorf("%w: the store has no records of %s as of %s. "+
+			"It keeps earlier states only for remote.recovery.window.ms",
+			ErrNothingToRestore, p.Topic, TimeText(p.AsOfMs))
+	case p.missesDeletion:
+		return fmt.Errorf("%w: as of %s, the store has only records that %s still has",
+			ErrNothingToRestore, TimeText(p.AsOfMs), p.Topic)
+	case len(p.Lost) > 0 && !p.request.AcceptLoss:
+		return errors.New("the plan names losses; --accept-loss restores the rest")
+	}
+	return nil
+}

@@ -1,0 +1,85 @@
+package restore
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/broker/storage/recordbatch"
+	"strandline/internal/cluster"
+	"strandline/metadata/config"
+	"strandline/tiering/recovery"
+)
+
+func TestAPlanSortsDeletedOffsetsAndRefusesLosses(t *testing.T) {
+	topic := &recovery.PastTopic{Partitions: []recovery.PastPartition{{
+		Start:    5,
+		LogStart: 20,
+		Later:    Ranges{{From: 10, To: 20}, {From: 30, To: 50}},
+		Losses:   []error{errors.New("gone")},
+	}}}
+	p := newPlan(Request{}, topic, present{starts: map[int32]cluster.Offset{0: 40}}, true)
+	require.Equal(t, "10-19,30-39", p.Partitions[0].Later.String())
+	require.Equal(t, "5-9,20-29", p.Partitions[0].Missing.String())
+	require.ErrorIs(t, p.Refusal(), ErrNothingToRestore)
+
+	p = &Plan{Bytes: 1, Lost: p.Lost}
+	require.ErrorContains(t, p.Refusal(), "--accept-loss")
+	p.request.AcceptLoss = true
+	require.NoError(t, p.Refusal())
+}
+
+func TestEachUnfitSettingGetsItsCorrection(t *testing.T) {
+	now := time.UnixMilli(1_800_000_000_000)
+	p := &Plan{
+		topic:   &recovery.PastTopic{Configs: config.AttachedConfigs(config.Layers{})},
+		content: content{now.Add(-time.Hour).UnixMilli(), now.Add(time.Minute).UnixMilli(), 1 << 30},
+	}
+	fit := p.targetConfigs(true)
+	require.Empty(t, p.corrections(fit, now))
+	for key, value := range map[string]string{
+		"retention.ms":                    "604800000",
+		"retention.bytes":                 "0",
+		"message.timestamp.type":          "LogAppendTime",
+		"message.timestamp.before.max.ms": "3600000",
+		"message.timestamp.after.max.ms":  "59999",
+		"compression.type":                "uncompressed",
+		"max.message.bytes":               "1048587",
+		"max.decompressed.message.bytes":  "1000",
+		"segment.bytes":                   "1048576",
+		"cleanup.policy":                  "compact,delete",
+	} {
+		configs := p.targetConfigs(true)
+		configs[key] = value
+		require.Equal(t, []string{key + "=" + fit[key]}, p.corrections(configs, now))
+	}
+}
+
+func TestBatchesKeepTheirBoundSequenceAndTimestamps(t *testing.T) {
+	stored := recordbatch.NewBuilder(recordbatch.Options{BaseOffset: 10})
+	want := []int64{7, recordbatch.NoTimestamp, 1 << 60, 0, 5, 4}
+	for _, timestamp := range want {
+		stored.Add(timestamp, []byte("k"), make([]byte, 100))
+	}
+	stored.Add(9, nil, nil)
+	var got []int64
+	b := &batcher{bytesMax: 400, keysRequired: true, acceptLoss: true}
+	b.send = func(batch recordbatch.Batch) error {
+		require.LessOrEqual(t, batch.Bytes(), b.bytesMax)
+		require.EqualValues(t, len(got), batch.BaseSequence())
+		for r, err := range new(recordbatch.Decoder).Records(batch) {
+			require.NoError(t, err)
+			got = append(got, r.Timestamp)
+		}
+		return nil
+	}
+	require.NoError(t, b.add(stored.Build(), 11))
+	require.NoError(t, b.flush())
+	require.Equal(t, want[1:], got)
+	require.EqualValues(t, 1, b.skipped)
+
+	b.acceptLoss = false
+	require.ErrorIs(t, b.add(stored.Build(), 16), errKeyless)
+}

@@ -1,0 +1,69 @@
+package recovery
+
+import (
+	"math"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/internal/cluster"
+)
+
+func (s *sourceStore) past(asOfMs, untilMs int64) *PastPartition {
+	topic, err := ReadPastTopic(s.t.Context(), s.w, "t", asOfMs, untilMs)
+	require.NoError(s.t, err)
+	return &topic.Partitions[0]
+}
+
+func TestAPastTopicAddsEachLaterUploadOnce(t *testing.T) {
+	s := newSourceStore(t)
+	s.withRetention()
+	for untilMs, end := range map[int64]cluster.Offset{0: 50, 499: 50, 500: 60, 899: 90, 900: 100} {
+		p := s.past(400, untilMs)
+		require.Equal(t, []OffsetRange{{20, end}}, p.Ranges(), untilMs)
+		require.Equal(t, []OffsetRange{{end, 110}}, p.Later, untilMs)
+		require.Empty(t, p.Losses)
+	}
+	p := s.past(400, math.MaxInt64)
+	require.Equal(t, []OffsetRange{{20, 110}}, p.Ranges())
+	require.Empty(t, p.Later)
+
+	p = s.past(50, math.MaxInt64)
+	require.Equal(t, []OffsetRange{{10, 110}}, p.Ranges())
+	require.Len(t, p.Losses, 1, "the state of that time is gone")
+}
+
+func TestAPastTopicPassesGapsAndNamesLostObjects(t *testing.T) {
+	s := newSourceStore(t)
+	trimmed := s.manifestOf(1, 100, s.segment(0, 10))
+	trimmed.LogStart = 4
+	s.write(trimmed)
+	short := s.segment(30, 40)
+	short.Object.ObjectBytes++
+	short.Object.FooterBytes++
+	s.write(s.manifestOf(2, 200, s.segment(20, 30), short, s.segment(40, 50)))
+	p := s.past(100, 200)
+	require.Equal(t, []OffsetRange{{4, 10}, {20, 30}, {40, 50}}, p.Ranges())
+	require.Len(t, p.Losses, 1)
+	require.Empty(t, s.past(100, 0).Losses, "the object is not wanted")
+}
+
+func TestAHistoryHasEveryMoveOfTheLogStart(t *testing.T) {
+	s := newSourceStore(t)
+	s.withRetention()
+	want := PartitionHistory{Latest: OffsetRange{80, 110}, LatestMs: 1000}
+	for i := range cluster.Offset(7) {
+		want.Moves = append(want.Moves, StartMove{int64(400 + 100*i), OffsetRange{10 + 10*i, 20 + 10*i}})
+	}
+	all, err := ReadHistories(t.Context(), s.w, "t")
+	require.NoError(t, err)
+	require.Equal(t, []TopicHistory{{Name: "t", ID: s.tp.Topic, Partitions: []PartitionHistory{want}}}, all)
+}
+
+func TestATimeNeedsAZoneButNoSeconds(t *testing.T) {
+	ms, err := ParseAsOf("2026-12-30T10:00+01:00")
+	require.NoError(t, err)
+	require.Equal(t, "2026-12-30T09:00:00Z", timeText(ms))
+	_, err = ParseAsOf("2026-12-30T09:00")
+	require.Error(t, err)
+}
