@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"strandline/broker/storage/locallog"
+	"strandline/broker/storage/retention"
 	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
 	"strandline/metadata/config"
@@ -113,7 +114,8 @@ func (s uploadState) delaysUpload(segment locallog.SegmentInfo, bytesAfterSegmen
 	if lag == 0 || bytes == 0 || erases || s.summary.Importing() {
 		return false
 	}
-	if bytes > 0 && bytesAfterSegment >= bytes || bytesAfterSegment >= s.settings.LocalRetentionBytes {
+	if (bytes > 0 && bytesAfterSegment >= bytes) ||
+		retention.BeyondSize(bytesAfterSegment, s.settings.LocalRetentionBytes) {
 		return false
 	}
 	written := segment.Modified
@@ -128,14 +130,13 @@ func (s uploadState) isPastRetention(segment locallog.SegmentInfo, bytesAfterSeg
 	if !s.settings.CleanupPolicy.Delete() {
 		return false
 	}
-	if segment.Next <= s.logStart || bytesAfterSegment >= s.settings.RetentionBytes {
+	if segment.Next <= s.logStart || retention.BeyondSize(bytesAfterSegment, s.settings.RetentionBytes) {
 		return true
 	}
-	if s.settings.RetentionTime == config.Forever {
-		return false
+	now := s.now.Truncate(time.Millisecond)
+	// A missing or future timestamp says nothing about age, so such a segment is left to retention.
+	old := func(stamp int64) bool {
+		return stamp >= 0 && retention.TooOld(now.Sub(time.UnixMilli(stamp)), s.settings.RetentionTime)
 	}
-	now, cutoff := s.now.UnixMilli(), s.now.Add(-s.settings.RetentionTime).UnixMilli()
-	// A future timestamp says nothing about age, so such a segment is left to retention.
-	old := func(stamp int64) bool { return stamp >= 0 && stamp <= now && stamp < cutoff }
 	return old(segment.MaxTimestamp) && (s.summary.LiveCount == 0 || old(s.summary.MaxTimestamp))
 }

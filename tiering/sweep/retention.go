@@ -5,6 +5,7 @@ import (
 	"iter"
 	"time"
 
+	"strandline/broker/storage/retention"
 	"strandline/internal/cluster"
 	"strandline/internal/due"
 	"strandline/metadata/catalog"
@@ -44,8 +45,8 @@ func logStartAfterRetention(h retentionInput) (start cluster.Offset, futureTimes
 			stamp = s.UploadedMs
 		}
 		age := h.now.Sub(time.UnixMilli(stamp))
-		old := h.settings.RetentionTime != config.Forever && age > h.settings.RetentionTime
-		large := h.settings.RetentionBytes != config.Unlimited && left-s.Object.SegmentBytes >= h.settings.RetentionBytes
+		old := retention.TooOld(age, h.settings.RetentionTime)
+		large := retention.BeyondSize(left-s.Object.SegmentBytes, h.settings.RetentionBytes)
 		if !old && !large {
 			if h.settings.RetentionTime != config.Forever {
 				next = time.UnixMilli(stamp).Add(h.settings.RetentionTime)
