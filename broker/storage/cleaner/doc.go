@@ -26,9 +26,10 @@
 //   - R4 With a tier, R2 applies to segments that were never uploaded once
 //     LogStartOffset has reached RemoteEndOffset.
 //   - R5 The active segment is sealed first where R1, R2 or R4 removes it.
-//   - R6 A segment whose largest timestamp is in the future ages from its last
-//     write or with the next segment, whichever is earlier. Otherwise one bad
-//     clock would keep every later segment forever. RetentionPlan counts these segments.
+//   - R6 A segment whose largest timestamp is missing or in the future ages from its last
+//     write. Otherwise one bad clock would keep every later segment forever. It ages with
+//     the next segment only if the time of that write is unknown or in the future too,
+//     because the next segment may hold replayed records with old timestamps.
 //   - R7 If only its uncommitted end saves a segment from R2, LogStartOffset moves to the
 //     high watermark. Followers may need that room to copy the end.
 //   - R8 Under the built-in local retention, R3 also removes the oldest segments while more

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"strandline/broker/storage/retention"
 	"strandline/internal/cluster"
 )
 
@@ -152,9 +153,9 @@ func (s RetentionState) removalReason(logStart cluster.Offset, segment Segment, 
 	}
 	if s.isUploaded(segment) {
 		switch {
-		case limits.LocalAge >= 0 && age > limits.LocalAge:
+		case retention.TooOld(age, limits.LocalAge):
 			return ReasonLocalAge, false
-		case limits.LocalBytes >= 0 && logBytes-segment.Bytes >= limits.LocalBytes:
+		case retention.BeyondSize(logBytes-segment.Bytes, limits.LocalBytes):
 			return ReasonLocalBytes, false
 		case s.DiskPressure:
 			return ReasonDiskPressure, false
@@ -168,9 +169,9 @@ func (s RetentionState) removalReason(logStart cluster.Offset, segment Segment, 
 		return "", false // the older, remote segments must expire first
 	}
 	switch {
-	case limits.Age >= 0 && age > limits.Age:
+	case retention.TooOld(age, limits.Age):
 		return ReasonAge, true
-	case limits.Bytes >= 0 && logBytes-segment.Bytes >= limits.Bytes:
+	case retention.BeyondSize(logBytes-segment.Bytes, limits.Bytes):
 		return ReasonBytes, true
 	}
 	return "", false
@@ -181,7 +182,7 @@ func (s RetentionState) removalReason(logStart cluster.Offset, segment Segment, 
 func segmentAges(s RetentionState) ([]time.Duration, int) {
 	ages := make([]time.Duration, len(s.Segments))
 	now, future := s.Now.UnixMilli(), 0
-	later := now // the time by which everything after this segment was written
+	later := now // the time from which the next segment ages
 	for i := len(s.Segments) - 1; i >= 0; i-- {
 		segment := s.Segments[i]
 		stamp := segment.MaxTimestamp
@@ -193,8 +194,8 @@ func segmentAges(s RetentionState) ([]time.Duration, int) {
 		}
 		if stamp > now || stamp < 0 {
 			stamp = later
-			if !segment.Written.IsZero() {
-				stamp = min(stamp, segment.Written.UnixMilli())
+			if !segment.Written.IsZero() && !segment.Written.After(s.Now) {
+				stamp = segment.Written.UnixMilli()
 			}
 		}
 		ages[i] = time.Duration(now-stamp) * time.Millisecond
