@@ -31,6 +31,8 @@ type Losable interface {
 	// Stored returns what the store has of each tiered topic, as events of the kind
 	// history.Stored. It takes no time, and fails while a topic has no manifest.
 	Stored() ([]history.Event, error)
+	// TopicsInSnapshot returns the topics in the store's newest snapshot of the metadata, if it has one.
+	TopicsInSnapshot() ([]string, error)
 	// Successor returns a cluster with empty disks and the same store.
 	Successor(Plan, *history.Recorder) Cluster
 }
@@ -77,6 +79,10 @@ func RunLoss(plan Plan, cluster Losable, recorder *history.Recorder) {
 	defer r.admin.close()
 	r.partitions = r.partitions[:len(plan.topics())]
 	r.lostReplicas = old.replicas()
+	r.await("reading the snapshot", func() (err error) {
+		r.topicsInSnapshot, err = cluster.TopicsInSnapshot()
+		return err
+	})
 	r.addNodes(plan.Nodes)
 	r.heal(rng)
 	if r.recoverWithKills(rng) && r.settle() {

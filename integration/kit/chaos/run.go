@@ -42,6 +42,8 @@ type run struct {
 	state       map[int32]*nodeState
 	// lostReplicas is the replication factor in the cluster that this one recovers, or 0.
 	lostReplicas int
+	// topicsInSnapshot are the topics that the lost cluster had saved in a snapshot of its metadata.
+	topicsInSnapshot []string
 	// mayBeOffline is set while a partition may have lost its last leader's disk.
 	mayBeOffline bool
 	stuck        bool
@@ -260,7 +262,7 @@ func (r *run) checkISRs() (allUp bool, lack error) {
 		}
 		for _, p := range r.partitions {
 			at, _ := placementIn(m, p.name)
-			if at.Leader < 1 || !r.isFullFactor(len(at.Replicas)) || len(at.ISR) != len(at.Replicas) {
+			if at.Leader < 1 || len(at.Replicas) != r.replicasOf(p.name) || len(at.ISR) != len(at.Replicas) {
 				lack = fmt.Errorf("%s has leader %d, replicas %v and ISR %v on node %d", p.name, at.Leader, at.Replicas, at.ISR, node)
 			}
 		}
@@ -268,11 +270,13 @@ func (r *run) checkISRs() (allUp bool, lack error) {
 	return true, lack
 }
 
-// isFullFactor reports whether a partition with so many replicas lacks none. A recovered topic keeps its
-// replication factor if the store has a snapshot of the metadata, and otherwise gets the default.
-func (r *run) isFullFactor(replicas int) bool {
-	kept := min(r.lostReplicas, len(r.nodes))
-	return replicas == r.replicas() || kept > 0 && replicas == kept
+// replicasOf returns the replication factor that a topic must have. A recovered topic keeps its factor if a snapshot
+// in the store lists it, and otherwise gets the default.
+func (r *run) replicasOf(topic string) int {
+	if slices.Contains(r.topicsInSnapshot, topic) {
+		return min(r.lostReplicas, len(r.nodes))
+	}
+	return r.replicas()
 }
 
 func (r *run) checkQuorum() error {

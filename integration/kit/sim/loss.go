@@ -4,12 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"strandline/integration/kit/chaos"
 	"strandline/integration/kit/history"
 	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
 	"strandline/server/serve"
+	"strandline/tiering/backup"
+	"strandline/tiering/location"
 )
 
 var _ chaos.Losable = (*Cluster)(nil)
@@ -52,6 +55,23 @@ func (c *Cluster) Stored() (all []history.Event, _ error) {
 		all = append(all, e)
 	}
 	return all, nil
+}
+
+// TopicsInSnapshot implements chaos.Losable.
+func (c *Cluster) TopicsInSnapshot() (names []string, _ error) {
+	ctx := context.Background()
+	owner, found, err := location.NewOwnership(location.OwnershipConfig{Store: c.store}).PeekOwner(ctx, time.Minute)
+	if !found {
+		return nil, err
+	}
+	snapshot, _, err := backup.ReadSnapshotAfter(ctx, c.store, c.manifestsAt(owner.LocationID).Layout, "")
+	if snapshot == nil {
+		return nil, err
+	}
+	for _, topic := range snapshot.Topics {
+		names = append(names, topic.Name)
+	}
+	return names, nil
 }
 
 // Successor implements chaos.Losable. Close closes the successor too.
