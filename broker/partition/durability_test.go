@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
@@ -18,7 +19,7 @@ import (
 	"strandline/metadata/config"
 )
 
-// syncGate holds the syncs of .log files until it is opened.
+// syncGate holds the syncs of .log files until it is opened or the test ends.
 type syncGate struct {
 	entered chan struct{}
 	open    chan struct{}
@@ -26,10 +27,14 @@ type syncGate struct {
 
 func holdSyncs(f *fixture) *syncGate {
 	g := &syncGate{entered: make(chan struct{}, 100), open: make(chan struct{})}
+	ended := f.t.Context().Done()
 	f.fs.SetInjector(func(op disktest.Op) error {
 		if op.Kind == disktest.OpSyncData && strings.HasSuffix(op.Name, ".log") {
 			g.entered <- struct{}{}
-			<-g.open
+			select {
+			case <-g.open:
+			case <-ended: // the cleanup of a failed test waits for this sync
+			}
 		}
 		return nil
 	})
@@ -42,8 +47,12 @@ func holdSyncs(f *fixture) *syncGate {
 func TestAckWaitsForSync(t *testing.T) {
 	byCount, byTime := testSettings(), testSettings()
 	byCount.FlushMessages, byTime.FlushInterval = 1, 0
-	t.Run("flush.messages=1", func(t *testing.T) { ackWaitsForSync(t, byCount) })
-	t.Run("flush.ms=0", func(t *testing.T) { ackWaitsForSync(t, byTime) })
+	t.Run("flush.messages=1", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) { ackWaitsForSync(t, byCount) })
+	})
+	t.Run("flush.ms=0", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) { ackWaitsForSync(t, byTime) })
+	})
 }
 
 func ackWaitsForSync(t *testing.T, settings config.Topic) {
@@ -60,6 +69,8 @@ func ackWaitsForSync(t *testing.T, settings config.Topic) {
 		require.NotNil(t, commit)
 		commits = append(commits, commit)
 	}
+	synctest.Wait()
+	require.Len(t, gate.entered, 1, "one sync has begun")
 	<-gate.entered
 	require.Equal(t, cluster.Offset(0), f.p.HighWatermark())
 	r, err := f.p.Read(consumer(0))

@@ -280,18 +280,11 @@ func TestRetention(t *testing.T) {
 				w.start()
 				w.pass(5 * time.Second)
 				require.Len(t, w.live(r), 6)
-				largest := int64(0)
-				for _, s := range r.Segments() {
-					largest = max(largest, s.Bytes)
-				}
-				r.ChangeSettings(func(s *config.Topic) { c.change(s, largest) })
+				lastTwo := r.Segments()[4].Bytes + r.Segments()[5].Bytes
+				r.ChangeSettings(func(s *config.Topic) { c.change(s, lastTwo/2) })
 				w.pass(time.Second)
 				live := w.live(r)
-				if c.name == "size" || c.name == "both" {
-					require.InDelta(t, c.left, len(live), 1)
-				} else {
-					require.Len(t, live, c.left)
-				}
+				require.Len(t, live, c.left)
 				sum, _ := w.catalog.Summary(r.TP)
 				start := sum.RemoteEnd
 				if len(live) > 0 {
