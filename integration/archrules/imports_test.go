@@ -124,7 +124,7 @@ var table = map[string][]string{
 	"tiering/verify":        append([]string{"internal/peer", "internal/ratelimit", "tiering/backup", "tiering/remotelog", "tiering/sweep"}, archive...),
 	"tiering/repair":        append([]string{"internal/peer", "internal/ratelimit", "tiering/remotelog", "tiering/sweep", "tiering/upload", "tiering/verify"}, archive...),
 	"tiering/outage":        {"tiering/location", "tiering/objstore"},
-	"tiering/move":          archive,
+	"tiering/move":          append([]string{"tiering/backup"}, archive...),
 	"tiering/storecheck":    {"tiering/objstore"},
 	"tiering/recovery":      append([]string{"broker/storage/logdir", "broker/group", "metadata/command", "metadata/moves", "internal/peer", "tiering/backup"}, archive...),
 	"tiering/attach":        append([]string{"tiering/backup", "tiering/recovery"}, archive...),

@@ -2,11 +2,13 @@ package move
 
 import (
 	"context"
+	"errors"
 	"iter"
 	"path"
 	"strings"
 
 	"strandline/internal/cluster"
+	"strandline/tiering/backup"
 	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
 )
@@ -45,23 +47,59 @@ func (s storeListing) objects(ctx context.Context, prefix, after string) iter.Se
 	}
 }
 
+// list returns the sizes of the objects under a prefix, by name.
+func (s storeListing) list(ctx context.Context, prefix string) (*manifest.Sizes, error) {
+	sizes := &manifest.Sizes{}
+	for info, err := range s.objects(ctx, prefix, "") {
+		if err != nil {
+			return nil, err
+		}
+		sizes.Set(s.name(info.Key), info.Bytes)
+	}
+	return sizes, nil
+}
+
+// lacks reports whether the store says that it has no such object now.
+func (s storeListing) lacks(ctx context.Context, name string) bool {
+	_, err := s.Head(ctx, s.key(name))
+	return errors.Is(err, objstore.ErrNotFound)
+}
+
+func (s storeListing) isManifest(name string) bool {
+	_, kind, _ := s.layout.ParseKey(s.key(name))
+	return kind == manifest.ManifestObject
+}
+
+func (s storeListing) manifests() manifest.Writer {
+	return manifest.Writer{Store: s.Store, Layout: s.layout}
+}
+
+func has(sizes *manifest.Sizes, name string) bool {
+	_, found := sizes.Lookup(name)
+	return found
+}
+
+func (p *Plan) newBatch() *batch {
+	id := p.owners.from.layout.Location
+	return &batch{newStoreListing(p.owners.from.Store, id), newStoreListing(p.owners.to.Store, id)}
+}
+
 // boundary lies between two batches. The zero value is the start or the end of the store.
 type boundary struct {
 	lastName   string // of the source's last object before it
 	nextFolder string // of the first partition after it
 }
 
-// batches yields all that a move copies. Each batch has a listing of its own. One that paused during a copy could show
-// a partition's new manifest without its new segments.
+// batches yields all that a move copies, apart from the backups. Each batch has a listing of its own, so that none
+// grows old while earlier batches are copied.
 func (p *Plan) batches(ctx context.Context) iter.Seq2[*batch, error] {
 	return func(yield func(*batch, error) bool) {
 		if !yield(&p.owners, nil) {
 			return
 		}
-		id := p.owners.from.layout.Location
 		var start boundary
 		for {
-			b := &batch{newStoreListing(p.owners.from.Store, id), newStoreListing(p.owners.to.Store, id)}
+			b := p.newBatch()
 			end, err := b.listSource(ctx, start, p.batchObjects)
 			if err == nil {
 				err = b.listTarget(ctx, start, end)
@@ -78,9 +116,13 @@ func (p *Plan) batches(ctx context.Context) iter.Seq2[*batch, error] {
 func (b *batch) listSource(ctx context.Context, start boundary, enough int) (boundary, error) {
 	var last cluster.TopicPartition
 	var lastName string
+	backups := backup.Prefix(b.from.layout)
 	for info, err := range b.from.objects(ctx, b.from.layout.Root(), start.lastName) {
 		if err != nil {
 			return boundary{}, err
+		}
+		if strings.HasPrefix(info.Key, backups) {
+			continue
 		}
 		name := b.from.name(info.Key)
 		if path.Dir(name) == path.Dir(start.lastName) && name < start.nextFolder {

@@ -13,7 +13,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"strandline/internal/cluster"
 	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
 	"strandline/tiering/segmentobject"
@@ -22,6 +21,12 @@ import (
 // ErrDamaged means that objects in the source failed their checksums. All other
 // objects were copied.
 var ErrDamaged = errors.New("the source has damaged objects")
+
+// ErrSourceTooBusy means that a running source has replaced objects before they were copied, in every attempt.
+var ErrSourceTooBusy = errors.New("the source keeps replacing objects before they are copied")
+
+// listingsMax bounds how often a partition or the backups are listed because the source has changed them.
+const listingsMax = 10
 
 // concurrentCopiesMax bounds the objects in flight.
 const concurrentCopiesMax = 4
@@ -36,122 +41,173 @@ type Report struct {
 	Present int64 `json:"presentObjects"`
 	// Removed counts the segments deleted from the target because they expired or were replaced after an earlier copy.
 	Removed int64 `json:"removedObjects"`
-	// Missing are the keys of segments that a manifest lists as live and neither store has.
+	// Missing are the keys of live segments and runs that a manifest lists and neither store has.
 	Missing []string `json:"missingObjects,omitempty"`
 }
 
 // Copy copies every object that the target lacks and reads it back. After an error,
 // a new Plan continues the work. done is called with the size of each finished object.
 func (p *Plan) Copy(ctx context.Context, done func(bytes int64)) (Report, error) {
-	var report Report
-	var damaged []error
+	c := &copier{slots: make(chan struct{}, concurrentCopiesMax), done: done}
 	for b, err := range p.batches(ctx) {
-		if err != nil {
-			return report, err
+		if err == nil {
+			err = c.copyBatch(ctx, b)
 		}
-		more, err := b.copyObjects(ctx, &report, done)
 		if err != nil {
-			return report, err
+			return c.report, err
 		}
-		damaged = append(damaged, more...)
-		removed, err := b.removeDeadSegments(ctx)
-		if err != nil {
-			return report, err
-		}
-		report.Removed += removed
-		missing, err := b.findMissing(ctx)
-		if err != nil {
-			return report, err
-		}
-		report.Missing = append(report.Missing, missing...)
 	}
-	if len(damaged) > 0 {
-		const remedy = "restore them from a backup (everything else is copied)"
-		return report, fmt.Errorf("%w; %s:\n%w", ErrDamaged, remedy, errors.Join(damaged...))
+	slices.Sort(c.report.Missing)
+	if err := c.copyBackups(ctx, p.newBatch()); err != nil {
+		return c.report, err
 	}
-	return report, nil
+	return c.report, errors.Join(c.damageError(), c.unfinished)
 }
 
-// copyObjects copies a batch, and counts it in report. It returns an error for each damaged object.
-func (b *batch) copyObjects(ctx context.Context, report *Report, done func(bytes int64)) (damaged []error, _ error) {
+// copier is the state of one Copy.
+type copier struct {
+	slots chan struct{} // holds one entry for each object in flight
+
+	mu      sync.Mutex
+	done    func(bytes int64)
+	report  Report
+	damaged []error
+	// unfinished is the last ErrSourceTooBusy of a partition. The other partitions are still copied.
+	unfinished error
+}
+
+func (c *copier) damageError() error {
+	if len(c.damaged) == 0 {
+		return nil
+	}
+	const remedy = "restore them from a backup (everything else is copied)"
+	return fmt.Errorf("%w; %s:\n%w", ErrDamaged, remedy, errors.Join(c.damaged...))
+}
+
+// copyBatch copies the listed objects apart from the manifests, and then finishes each partition.
+func (c *copier) copyBatch(ctx context.Context, b *batch) error {
+	partitions := c.partitionsOf(b) // before the listing loses a partition whose objects are all replaced
+	if err := c.copyListed(ctx, b, b.from.sizes, b.from.isManifest); err != nil {
+		return err
+	}
+	work, ctx := errgroup.WithContext(ctx)
+	work.SetLimit(concurrentCopiesMax)
+	for _, p := range partitions {
+		work.Go(func() error { return p.finish(ctx) })
+	}
+	return work.Wait()
+}
+
+// copyListed copies the objects of a listing, apart from those to skip. It drops from the listing what the source has
+// deleted meanwhile.
+func (c *copier) copyListed(ctx context.Context, b *batch, listed *manifest.Sizes, skip func(name string) bool) error {
 	var mu sync.Mutex
-	copies, copyCtx := errgroup.WithContext(ctx)
-	copies.SetLimit(concurrentCopiesMax)
-	for name, size := range b.from.sizes.All() {
+	remaining := listed.Clone()
+	copies, ctx := errgroup.WithContext(ctx)
+	for name, size := range listed.All() {
+		if skip(name) {
+			continue
+		}
+		c.slots <- struct{}{}
 		copies.Go(func() error {
-			copied, err := b.copyObject(copyCtx, name)
-			if errors.Is(err, objstore.ErrNotFound) {
-				if _, err := b.from.Head(copyCtx, b.from.key(name)); errors.Is(err, objstore.ErrNotFound) {
-					return nil // a running broker has deleted the object
-				}
+			defer func() { <-c.slots }()
+			copied, err := b.copyObject(ctx, name, size)
+			if !errors.Is(err, objstore.ErrNotFound) || !b.from.lacks(ctx, name) {
+				return c.count(size, copied, err)
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			switch {
-			case errors.Is(err, segmentobject.ErrCorrupt):
-				damaged = append(damaged, err)
-			case err != nil:
-				return err
-			case copied:
-				report.Copied++
-				report.CopiedBytes += size
-			default:
-				report.Present++
-			}
-			done(size)
+			remaining.Delete(name)
 			return nil
 		})
 	}
 	err := copies.Wait()
-	return damaged, err
+	*listed = remaining
+	return err
 }
 
-func (b *batch) copyObject(ctx context.Context, name string) (copied bool, err error) {
+// count enters the outcome of one object's copy. It returns any error but damage, which stops no other object.
+func (c *copier) count(size int64, copied bool, err error) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch {
+	case errors.Is(err, segmentobject.ErrCorrupt):
+		c.damaged = append(c.damaged, err)
+	case err != nil:
+		return err
+	case copied:
+		c.report.Copied++
+		c.report.CopiedBytes += size
+	default:
+		c.report.Present++
+	}
+	c.done(size)
+	return nil
+}
+
+func (b *batch) copyObject(ctx context.Context, name string, size int64) (copied bool, _ error) {
 	if ctx.Err() != nil {
 		return false, context.Cause(ctx)
 	}
-	from := b.from.key(name)
-	to := b.to.key(name)
-	size := b.from.sizes.Of(name)
-	var body objstore.Body
-	options := objstore.PutOptions{HasCRC: true}
 	if strings.HasSuffix(name, manifest.SegmentSuffix) {
-		x, err := segmentobject.OpenIndex(ctx, b.from, from, size)
-		if err != nil {
-			return false, err
-		}
-		options.CRC32C, options.ContentType = x.Summary().CRC32C, segmentobject.ContentType
-		options.ConfiguredClass = !showsCompaction(x)
-	} else {
-		data, err := b.readVerified(ctx, from, size+claimBytesMax) // a renewed claim may have grown
-		if err != nil {
-			return false, err
-		}
-		body = objstore.NewBytesBody(data)
-		size = int64(len(data))
-		options.CRC32C = objstore.CRC32C(data)
+		return b.copySegment(ctx, name, size)
 	}
-	if _, there := b.to.sizes.Lookup(name); there {
-		if same, err := objstore.ObjectMatches(ctx, b.to.Store, to, size, options.CRC32C); same || err != nil {
-			return false, err
-		}
-	}
-	if body == nil {
-		file, err := b.fetchSegment(ctx, from, options.CRC32C)
-		if err != nil {
-			return false, err
-		}
-		defer func() { _ = file.Close() }()
-		body = objstore.NewReaderBody(file, 0, size)
-	}
-	if _, err := b.to.Put(ctx, to, body, options); err != nil {
+	data, err := b.readVerified(ctx, b.from.key(name), size+claimBytesMax) // a renewed claim may have grown
+	if err != nil {
 		return false, err
 	}
-	sum, err := download(ctx, b.to, to, io.Discard)
-	if err == nil && sum != options.CRC32C {
-		err = errors.Join(fmt.Errorf("reading %q back from %s: %w", to, b.to.Location(), objstore.ErrChecksum), b.to.Delete(ctx, to))
+	return b.copyBytes(ctx, name, data)
+}
+
+func (b *batch) copyBytes(ctx context.Context, name string, data []byte) (copied bool, _ error) {
+	options := objstore.PutOptions{HasCRC: true, CRC32C: objstore.CRC32C(data)}
+	if same, err := b.targetMatches(ctx, name, int64(len(data)), options.CRC32C); same || err != nil {
+		return false, err
 	}
-	return true, err
+	return true, b.putVerified(ctx, name, objstore.NewBytesBody(data), options)
+}
+
+func (b *batch) copySegment(ctx context.Context, name string, size int64) (copied bool, _ error) {
+	x, err := segmentobject.OpenIndex(ctx, b.from, b.from.key(name), size)
+	if err != nil {
+		return false, err
+	}
+	options := objstore.PutOptions{
+		HasCRC:          true,
+		CRC32C:          x.Summary().CRC32C,
+		ContentType:     segmentobject.ContentType,
+		ConfiguredClass: !showsCompaction(x),
+	}
+	if same, err := b.targetMatches(ctx, name, size, options.CRC32C); same || err != nil {
+		return false, err
+	}
+	file, err := b.fetchSegment(ctx, b.from.key(name), options.CRC32C)
+	if err != nil {
+		return false, err
+	}
+	defer func() { _ = file.Close() }()
+	return true, b.putVerified(ctx, name, objstore.NewReaderBody(file, 0, size), options)
+}
+
+func (b *batch) targetMatches(ctx context.Context, name string, size int64, crc uint32) (bool, error) {
+	if !has(b.to.sizes, name) {
+		return false, nil
+	}
+	return objstore.ObjectMatches(ctx, b.to.Store, b.to.key(name), size, crc)
+}
+
+// putVerified writes an object to the target and reads it back.
+func (b *batch) putVerified(ctx context.Context, name string, body objstore.Body, options objstore.PutOptions) error {
+	key := b.to.key(name)
+	if _, err := b.to.Put(ctx, key, body, options); err != nil {
+		return err
+	}
+	sum, err := download(ctx, b.to, key, io.Discard)
+	if err != nil || sum == options.CRC32C {
+		return err
+	}
+	err = fmt.Errorf("reading %q back from %s: %w", key, b.to.Location(), objstore.ErrChecksum)
+	return errors.Join(err, b.to.Delete(ctx, key))
 }
 
 // showsCompaction reports whether an object is known to belong to a compacted topic. Such an object may soon be replaced,
@@ -210,49 +266,4 @@ func download(ctx context.Context, s objstore.Store, key string, w io.Writer) (u
 	sum := crc32.New(crc32.MakeTable(crc32.Castagnoli))
 	_, err = io.Copy(io.MultiWriter(w, sum), r)
 	return sum.Sum32(), errors.Join(err, r.Close())
-}
-
-// findMissing returns the keys of live segments that neither store has.
-func (b *batch) findMissing(ctx context.Context) ([]string, error) {
-	var missing []string
-	seen := map[cluster.TopicPartition]bool{}
-	for name := range b.from.sizes.All() {
-		tp, _, ours := b.from.layout.ParseKey(b.from.key(name))
-		if !ours || seen[tp] {
-			continue
-		}
-		seen[tp] = true
-		keys, err := b.missingSegmentKeys(ctx, tp)
-		if err != nil && !errors.Is(err, manifest.ErrCorrupt) && !errors.Is(err, objstore.ErrNotFound) {
-			return nil, err
-		}
-		missing = append(missing, keys...)
-	}
-	slices.Sort(missing)
-	return missing, nil
-}
-
-func (b *batch) missingSegmentKeys(ctx context.Context, tp cluster.TopicPartition) (keys []string, _ error) {
-	w := manifest.Writer{Store: b.from, Layout: b.from.layout}
-	m, err := w.Latest(ctx, tp)
-	if m == nil || m.Deleted {
-		return nil, err
-	}
-	for s, err := range w.LiveSegments(ctx, m) {
-		if err != nil {
-			return keys, err
-		}
-		key := w.Layout.Relocate(s.Key)
-		name := b.from.name(key)
-		if b.from.sizes.Of(name) > 0 || b.to.sizes.Of(name) > 0 {
-			continue
-		}
-		// A running broker may have uploaded the segment after the listing.
-		if _, err := b.from.Head(ctx, key); errors.Is(err, objstore.ErrNotFound) {
-			keys = append(keys, key)
-		} else if err != nil {
-			return keys, err
-		}
-	}
-	return keys, nil
 }

@@ -13,44 +13,57 @@ import (
 	"strandline/tiering/segmentobject"
 )
 
-// removeDeadSegments deletes the target's segments that the source has deleted and
-// that the source's manifest shows as expired or replaced. The catalog has forgotten
-// them, so the broker would never delete them.
-func (b *batch) removeDeadSegments(ctx context.Context) (int64, error) {
-	gone := map[cluster.TopicPartition][]string{}
-	for name := range b.to.sizes.All() {
-		tp, kind, _ := b.to.layout.ParseKey(b.to.key(name))
-		if _, kept := b.from.sizes.Lookup(name); !kept && kind == manifest.SegmentObject {
-			gone[tp] = append(gone[tp], name)
-		}
+// removeDead deletes the target's segments that the source has deleted and that the copied manifest shows as expired
+// or replaced. The catalog has forgotten them, so the broker would never delete them. It returns their number.
+func (p *partitionCopy) removeDead(ctx context.Context, s sourceManifests) (int64, error) {
+	segments, err := p.deadSegmentKeys(ctx, s.newest, p.earlierSegments)
+	if err != nil {
+		return 0, err
 	}
-	var keys []string
-	for tp, names := range gone {
-		dead, err := b.deadSegmentKeys(ctx, tp, names)
-		if err != nil {
+	manifests, err := p.deadManifestKeys(ctx, s, len(segments) > 0)
+	if err != nil {
+		return 0, err
+	}
+	for _, keys := range [][]string{manifests, segments} { // no manifest outlasts its objects (C1)
+		if len(keys) == 0 {
+			continue
+		}
+		if err := p.to.Delete(ctx, keys...); err != nil {
 			return 0, err
 		}
-		keys = append(keys, dead...)
 	}
-	if len(keys) == 0 {
-		return 0, nil
-	}
-	return int64(len(keys)), b.to.Delete(ctx, keys...)
+	return int64(len(segments)), nil
 }
 
-// deadSegmentKeys returns the target's keys of a partition's expired or replaced
-// segments. Without a readable manifest none counts as dead.
-func (b *batch) deadSegmentKeys(
-	ctx context.Context, tp cluster.TopicPartition, names []string,
+// deadManifestKeys picks from the manifests that only the target has. Those before the copied one go if segments go.
+// A later one goes only if it marks a deletion, which the source has undone.
+func (p *partitionCopy) deadManifestKeys(
+	ctx context.Context, s sourceManifests, segmentsGo bool,
 ) (keys []string, _ error) {
-	w := manifest.Writer{Store: b.from, Layout: b.from.layout}
-	m, _ := w.Latest(ctx, tp)
-	if m == nil {
-		return nil, nil
+	for _, name := range p.earlierManifests {
+		if has(s.listed, name) {
+			continue
+		}
+		dead := segmentsGo
+		if name > s.name {
+			m, err := p.to.manifests().Read(ctx, p.to.key(name))
+			if err != nil && !errors.Is(err, manifest.ErrCorrupt) {
+				return nil, err
+			}
+			dead = m != nil && m.Deleted
+		}
+		if dead {
+			keys = append(keys, p.to.key(name))
+		}
 	}
+	return keys, nil
+}
+
+// deadSegmentKeys returns the target's keys of the named segments that a copied manifest shows as expired or replaced.
+func (b *batch) deadSegmentKeys(ctx context.Context, m *manifest.Manifest, names []string) (keys []string, _ error) {
 	var live []manifest.Segment
-	if m.Compacted() {
-		for s, err := range w.LiveSegments(ctx, m) {
+	if m.Compacted() && len(names) > 0 {
+		for s, err := range b.to.manifests().LiveSegments(ctx, m) {
 			if err != nil {
 				break
 			}

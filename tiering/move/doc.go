@@ -5,7 +5,15 @@
 // Owns: the objects that Copy writes to the target, and its temporary files. May not
 // touch: the source or the catalog; it only reads them.
 //
+// The source may be running. Invariants:
+//
+//   - C1 A manifest enters the target after its objects, and leaves before them.
+//   - C2 An object counts as missing only if the source's newest manifest lists it after it
+//     was found absent. Any other absence is a replacement, and the partition is read again.
+//   - C3 The snapshot and the group offsets are listed and copied last, so they are no older
+//     than those that the source had beside any copied manifest.
+//
 // Goroutines: Copy has a bounded number that end with it.
 //
-// Errors: ErrUnsafeTarget, ErrDamaged, and errors of the stores.
+// Errors: ErrUnsafeTarget, ErrDamaged, ErrSourceTooBusy, and errors of the stores.
 package move
