@@ -57,6 +57,7 @@ func topicOf(t *image.Topic, inherited map[string]string) Topic {
 	saved := Topic{
 		ID: TopicID(t.ID), Name: t.Name, Partitions: int32(len(t.Partitions)), Replication: t.Replication(), Configs: t.Configs,
 		TieredByDefault: t.TieredByDefault, Inherited: maps.Clone(inherited),
+		CreatedMs: t.CreatedMs,
 	}
 	for key := range t.Configs {
 		delete(saved.Inherited, key)

@@ -18,6 +18,7 @@ import (
 const (
 	objectBytesMax     = 256 << 20
 	concurrentReadsMax = 16
+	listingsMax        = 5
 	// readBytesMax bounds the memory that all objects of one Read take, packed and decoded.
 	readBytesMax = 4 * decodedBytesMax
 )
@@ -63,8 +64,22 @@ type DamagedObject struct {
 	Replaced bool
 }
 
-// Read returns the backup of each cluster that has owned the location, most recent owner first.
+// Read returns the backup of each cluster that has owned the location, most recent owner first. It starts again if
+// a listed object is gone, because a running cluster deletes the objects that it has replaced.
 func Read(ctx context.Context, store objstore.Store, l manifest.Layout) ([]Backup, error) {
+	for listings := 1; ; listings++ {
+		all, err := listAndRead(ctx, store, l)
+		if listings == listingsMax || !slices.ContainsFunc(all, Backup.lacksListedObject) {
+			return all, err
+		}
+	}
+}
+
+func (b Backup) lacksListedObject() bool {
+	return slices.ContainsFunc(b.Damaged, func(d DamagedObject) bool { return errors.Is(d.Err, objstore.ErrNotFound) })
+}
+
+func listAndRead(ctx context.Context, store objstore.Store, l manifest.Layout) ([]Backup, error) {
 	r := &reader{store: store, layout: l, sizes: map[ObjectName]int64{}}
 	names := map[uint64]map[Series][]ObjectName{}
 	for info, err := range store.List(ctx, Prefix(l), "") {

@@ -1,8 +1,12 @@
 package backup
 
 import (
+	"context"
+	"io"
 	"reflect"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 
 	"strandline/internal/cluster"
 	"strandline/tiering/manifest"
@@ -40,4 +44,34 @@ func TestReadFallsBackPastDamage(t *testing.T) {
 	if b := all[1]; !reflect.DeepEqual(b.Snapshot, snapshot) || !reflect.DeepEqual(b.Offsets, []*Offsets{offsets}) || len(b.Damaged) != 1 || !b.Damaged[0].Replaced {
 		t.Errorf("generation 1 is %+v", b)
 	}
+}
+
+// replacingStore replaces one object with another when it is read.
+type replacingStore struct {
+	objstore.Store
+	old, next string
+	data      []byte
+}
+
+func (s replacingStore) Get(ctx context.Context, key string, off, n int64) (io.ReadCloser, error) {
+	if key == s.old {
+		_, _ = s.Put(ctx, s.next, objstore.NewBytesBody(s.data), objstore.PutOptions{})
+		_ = s.Delete(ctx, key)
+	}
+	return s.Store.Get(ctx, key, off, n)
+}
+
+func TestAReplacedSnapshotIsNoDamage(t *testing.T) {
+	data, err := Encode(&Snapshot{})
+	require.NoError(t, err)
+	s := replacingStore{Store: mem.New(), data: data}
+	l := manifest.Layout{Store: s.Location(), Location: "here"}
+	s.old = ObjectName{1, SnapshotSeries, 0, 1}.Key(l)
+	s.next = ObjectName{1, SnapshotSeries, 0, 2}.Key(l)
+	_, err = s.Put(t.Context(), s.old, objstore.NewBytesBody(data), objstore.PutOptions{})
+	require.NoError(t, err)
+	all, err := Read(t.Context(), s, l)
+	require.NoError(t, err)
+	require.Empty(t, all[0].Damaged)
+	require.Equal(t, s.next, all[0].SnapshotKey)
 }

@@ -60,6 +60,8 @@ type Topic struct {
 	Inherited map[string]string `json:"inherited,omitempty"`
 	// LeaderEpoch is the highest of the topic's partitions.
 	LeaderEpoch cluster.LeaderEpoch `json:"leaderEpoch"`
+	// CreatedMs is when the topic was created or last recovered. It is 0 in snapshots from older releases.
+	CreatedMs int64 `json:"createdMs,omitempty"`
 }
 
 // Offsets holds all committed offsets of one partition of __consumer_offsets. Those of

@@ -46,6 +46,7 @@ func newAttachPlan(v *sourceScan, r Request, b config.Broker, store objstore.Loc
 	p.reportEarliestUsableTime()
 	p.warnOfEmptyViews()
 	p.warnOfUnlistedObjects()
+	p.warnOfDamagedBackups()
 	p.warnOfSource()
 	p.planBranch()
 	if store.IsBucket() && followed > 0 {
@@ -65,9 +66,16 @@ func (p *attachPlanner) choice(tp cluster.TopicPartition) *plannedChoice {
 	return &plannedChoice{}
 }
 
+// AttachedConfigs returns the configs of an attached topic, given those that the source has set on the topic itself.
+// The source's snapshot and the topic's entry there may be nil.
+func AttachedConfigs(own map[string]string, s *backup.Snapshot, saved *backup.Topic) map[string]string {
+	source, _ := lostClusterConfigLayers(config.Layers{Topic: own}, s, saved)
+	return config.AttachedConfigs(source)
+}
+
 func (p *attachPlanner) planAttachedTopic(t *foundTopic) {
-	source, _ := lostClusterConfigLayers(config.Layers{Topic: t.own}, p.latestSnapshot(), t.saved)
-	t.Configs = config.AttachedConfigs(source)
+	p.clearLossesOfYoungTopic(t)
+	t.Configs = AttachedConfigs(t.own, p.latestSnapshot(), t.saved)
 	out := PlanTopic{Name: t.Name, ID: t.ID.String(), Action: Attach, Replication: min(p.topicDefaults.Replication, p.brokers)}
 	for n := range t.Partitions {
 		out.Partitions = append(out.Partitions, p.planAttachedPartition(t, cluster.TopicPartition{Topic: t.ID, Partition: n}))
@@ -214,6 +222,20 @@ func (p *attachPlanner) reportEarliestUsableTime() {
 	p.plan.EarliestUsableMs = earliest
 }
 
+// warnOfDamagedBackups names the snapshots and group offsets that cannot be read.
+func (p *attachPlanner) warnOfDamagedBackups() {
+	var keys []string
+	for _, b := range p.backups {
+		for _, d := range b.Damaged {
+			keys = append(keys, d.Key)
+		}
+	}
+	if len(keys) > 0 {
+		p.warn(newFinding("earlier-backup-is-used"), "some of the source's snapshots or group offsets cannot be read, "+
+			"so topics or offsets may be missing or older: %s", joinTruncated(keys, ", "))
+	}
+}
+
 // warnOfSource says what an attachment does not take over, and how long it lasts.
 func (p *attachPlanner) warnOfSource() {
 	if len(p.topics) == 0 {
@@ -224,9 +246,6 @@ func (p *attachPlanner) warnOfSource() {
 		p.warn(newFinding("no-snapshot"), "the store has no intact snapshot, so only topics with objects are attached")
 	} else if hasACLs(snapshot) && p.img.Access().ACLs.Len() == 0 {
 		p.warn(newFinding("acls-are-left-out"), "the source has ACLs and this cluster has none: its clients read every attached topic with its rights to the store")
-	}
-	if slices.ContainsFunc(p.backups, func(b backup.Backup) bool { return len(b.Damaged) > 0 }) {
-		p.warn(newFinding("earlier-backup-is-used"), "some of the source's snapshots or group offsets cannot be read, so topics or offsets may be missing or older")
 	}
 	if p.AsOfMs != 0 && !p.Writable {
 		p.warn(newFinding("view-lasts-for-the-window"), "this view lasts only until its time plus the source's remote.recovery.window.ms, after which the source may delete its objects. "+

@@ -50,6 +50,10 @@ func listingCostOf(partitions int, b config.Broker) *ListingCost {
 
 // LossRefusal says why an attachment with losses is refused, and names the remedies.
 func (p *Plan) LossRefusal() string {
+	return p.explainLoss() + ". To attach only other topics, name them with --topic"
+}
+
+func (p *Plan) explainLoss() string {
 	const remedy = "--accept-loss leaves those partitions empty"
 	const putBack = "the store cannot serve all that the plan names. Put the objects back, or "
 	if p.Mode == config.AttachFollowed {

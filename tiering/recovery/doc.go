@@ -4,6 +4,7 @@
 // Service is `strandline tier recover`, on a running broker. It scans the store, makes
 // a plan without I/O (planner.go and the files that it calls), and carries it out.
 // scope.go decides which prefixes to list, and listing.go walks them partition by partition.
+// relist.go lists a partition again before an absence counts as a loss.
 //
 // Service is also `strandline tier attach` (attach_*.go), a recovery without the takeover. It reads a View
 // from one manifest alone (view*.go), as tiering/attach does to follow. That package defines A1 to A8.

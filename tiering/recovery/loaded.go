@@ -23,6 +23,8 @@ type loadedPartition struct {
 	final *manifest.Manifest
 	// manifestDamaged is set if a later manifest than storedPartition.manifest cannot be used.
 	manifestDamaged bool
+	// manifestReplaced is set if a listed manifest is gone, as when a running cluster has replaced it.
+	manifestReplaced bool
 	// ahead is set if the partition's objects in the store are newer than its catalog.
 	ahead bool
 	// producer is the highest producer id in the last object.
@@ -43,7 +45,8 @@ func (p *loadedPartition) readManifests(ctx context.Context, w manifest.Writer) 
 	for _, key := range slices.Backward(p.manifestKeys(w.Layout)) {
 		m, err := w.Read(ctx, key)
 		if errors.Is(err, objstore.ErrNotFound) {
-			continue // a running cluster has replaced this manifest
+			p.manifestReplaced = true
+			continue
 		}
 		if err == nil && m.Deleted {
 			p.final = m

@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -94,7 +95,10 @@ func hasNewHolds(before, after *image.Image) bool {
 func (s *Service) scanPartitions(ctx context.Context, j *job, v *storeScan, thorough bool) error {
 	w := s.writer(j, v.owner)
 	read := func(ctx context.Context, p *loadedPartition) error {
-		if err := s.readPartition(ctx, j, w, p, thorough); err != nil {
+		err := p.readUntilSettled(ctx, w, func() error { return s.readPartition(ctx, j, w, p, thorough) })
+		if errors.Is(err, errPartitionGone) {
+			return nil
+		} else if err != nil {
 			return err
 		}
 		v.add(p.condense())
