@@ -23,6 +23,8 @@ type Cluster struct {
 	// Quorum says that a controller has confirmed the metadata behind this response.
 	Quorum     bool             `json:"quorum"`
 	ReportedBy cluster.BrokerID `json:"reportedBy"`
+	// Attached says that the cluster serves topics from another cluster's object store.
+	Attached bool `json:"attached,omitempty"`
 	// Partitions lists the partitions that are under-replicated, under min ISR, offline or moving.
 	Partitions []Partition `json:"partitions"`
 	// MissingVoters are in the reporting node's controller.quorum.voters, and have no vote yet.

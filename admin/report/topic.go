@@ -1,6 +1,9 @@
 package report
 
-import "strandline/internal/cluster"
+import (
+	"strandline/internal/cluster"
+	"strandline/metadata/config"
+)
 
 // Topic is the status response for `topic describe`.
 type Topic struct {
@@ -13,6 +16,8 @@ type Topic struct {
 	Overrides  []ConfigSource     `json:"overrides,omitempty"` // the configs that are set on the topic itself
 	Partitions []PartitionState   `json:"partitions"`
 	Unanswered []UnansweredBroker `json:"unanswered,omitempty"`
+	// Attached is the mode of a topic from another cluster's object store.
+	Attached config.AttachMode `json:"attached,omitempty"`
 }
 
 // ConfigSource is a setting, with the place that it comes from.

@@ -104,6 +104,8 @@ func TestDevAttachesBeforeItIsReadyAndShowsTheState(t *testing.T) {
 	require.NotContains(t, source.page("/metrics"), "strandline_attached")
 	require.Regexp(t, `(?s)Attached topics.*>orders<.*followed.*served`, view.page("/console/tier"))
 	require.Contains(t, view.page("/console/topics"), "followed")
+	require.Contains(t, view.page("/"), "Attached to another")
+	require.Contains(t, view.page("/console/topic/configs?name=orders"), "no effect in this attached topic")
 	writes := regexp.MustCompile(`href="/console/produce|href="/console/topic/trim|name="partitions"|name="value.retention.ms"|name="value"`)
 	for _, path := range []string{"topic?name", "topic/configs?name", "topic/trim?name", "records?topic", "produce?topic"} {
 		require.NotRegexp(t, writes, view.page("/console/"+path+"=orders"), path)

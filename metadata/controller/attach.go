@@ -2,6 +2,7 @@ package controller
 
 import (
 	"maps"
+	"slices"
 	"strconv"
 
 	"strandline/internal/cluster"
@@ -61,7 +62,7 @@ func (c *Controller) isBranchUnfinished() bool {
 	return c.img.IsBranch() && len(c.img.TopicsWithHold(cluster.HoldOffline)) > 0
 }
 
-// attachTopic returns the records that create an attached topic offline, or add its missing partitions.
+// attachTopic returns the records that create an attached topic offline, or bring it up to date.
 func (c *Controller) attachTopic(t request.AttachedTopic, load *replicaLoad, normalizedNames map[string]string) ([]command.Record, error) {
 	mode := config.AttachMode(t.Mode)
 	restored := request.RestoredTopic{ID: t.ID, Name: t.Name, Partitions: t.Partitions, TieredByDefault: true}
@@ -82,12 +83,34 @@ func (c *Controller) attachTopic(t request.AttachedTopic, load *replicaLoad, nor
 		return nil, request.Refuse(request.ErrTopicExists, "Topic %s is attached in another mode or as of another time.", old.Name)
 	case old.Hold == cluster.HoldOffline:
 		restored.Configs = old.Configs
-	case mode == config.AttachFollowed && int(t.Partitions) > len(old.Partitions):
-		return c.addPartitions(request.MorePartitions{Name: old.Name, Total: t.Partitions}, load)
+	case mode == config.AttachFollowed:
+		return c.updateFollowedTopic(old, t, load)
 	default:
 		return nil, nil
 	}
 	return c.recoverTopic(request.RecoveredTopic{RestoredTopic: restored}, load, normalizedNames)
+}
+
+// updateFollowedTopic returns the records that give a followed topic its source's new configs and partitions.
+func (c *Controller) updateFollowedTopic(
+	old *image.Topic, t request.AttachedTopic, load *replicaLoad,
+) (records []command.Record, err error) {
+	if int(t.Partitions) > len(old.Partitions) {
+		records, err = c.addPartitions(request.MorePartitions{Name: old.Name, Total: t.Partitions}, load)
+		if err != nil {
+			return nil, err
+		}
+	}
+	var changes []command.ConfigChange
+	for _, key := range slices.Sorted(maps.Keys(t.Configs)) {
+		if value := t.Configs[key]; config.IsMirroredKey(key) && value != old.Configs[key] {
+			changes = append(changes, command.ConfigChange{Key: key, Value: value})
+		}
+	}
+	if len(changes) > 0 {
+		records = append(records, topicConfigsChanged(old, changes...))
+	}
+	return records, nil
 }
 
 func attachedTopicConfigs(t request.AttachedTopic) map[string]string {

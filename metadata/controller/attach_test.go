@@ -121,3 +121,14 @@ func TestABranchHandsOutNoProducerIDBeforeItHasInheritedEverything(t *testing.T)
 	require.ErrorIs(t, f.ask(f.adoption(1, 10, 20)), request.ErrInvalidRequest)
 	f.must(request.AdvanceLogStart{Partition: f.tp(), LeaderEpoch: f.part().LeaderEpoch, Offset: 5})
 }
+
+func TestOnlyAFollowedTopicTakesItsSourcesLaterConfigs(t *testing.T) {
+	for mode, want := range map[config.AttachMode]string{config.AttachFollowed: "5", config.AttachFrozen: ""} {
+		f := attachedFleet(t, mode, 0)
+		later := attachT(mode, 0)
+		later.Topics[0].Configs = map[string]string{"retention.ms": "5", config.AttachModeKey: "branch"}
+		f.must(later)
+		require.Equal(t, want, f.topic("t").Configs["retention.ms"])
+		require.Equal(t, mode, f.topic("t").AttachMode())
+	}
+}

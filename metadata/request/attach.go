@@ -6,7 +6,7 @@ import "strandline/internal/cluster"
 // The labels A1 to A8 are defined in package tiering/attach.
 
 // AttachTopics creates topics under the source's ids, with cluster.HoldOffline. A topic that is attached already only gets
-// the partitions that it lacks. The request can be repeated. The answer is nil.
+// the partitions that it lacks and, if it is followed, the configs. The request can be repeated. The answer is nil.
 type AttachTopics struct {
 	// Location is the id of the source's location. The first request records it, and later ones must name the same (A7).
 	Location string

@@ -2,6 +2,7 @@ package serve
 
 import (
 	"context"
+	"maps"
 
 	"strandline/broker/groupcoord"
 	"strandline/broker/mirror/fetcher"
@@ -28,7 +29,12 @@ func (n *Node) openMirrorSources(context.Context) error {
 }
 
 func (n *Node) refuseAutoCreation(ctx context.Context, topics []string) map[string]error {
-	return mirrorcoord.NameGuard{Metadata: n.meta, Sources: n.mirrorSources}.Refusals(ctx, topics)
+	refusals := map[string]error{}
+	maps.Copy(refusals, mirrorcoord.NameGuard{Metadata: n.meta, Sources: n.mirrorSources}.Refusals(ctx, topics))
+	if n.follower != nil {
+		maps.Copy(refusals, n.follower.RefuseAutoCreation(ctx, topics))
+	}
+	return refusals
 }
 
 // startMirrors starts the parts that copy other clusters. They are idle while there is no mirror.

@@ -30,6 +30,7 @@ func (r *Reporter) Cluster(ctx context.Context, q Query) (report.Cluster, error)
 	c.Partitions = slices.DeleteFunc(c.Partitions, func(p report.Partition) bool { return q.hidesTopic(p.Topic) })
 	c.ClusterID = q.img.ClusterID()
 	c.ReportedBy = r.Self
+	c.Attached = q.img.AttachedLocation() != ""
 	c.Nodes = listNodes(q.img, quorum)
 	if c.Controller, c.Quorum = cluster.NoBroker, !q.Stale; c.Quorum {
 		c.Controller = q.img.Controller()

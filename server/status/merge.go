@@ -185,6 +185,7 @@ func (r *Reporter) Topic(ctx context.Context, q Query) (report.Topic, error) {
 	}
 	answers, unanswered := topicCall.gather(ctx, r, q)
 	status := report.Topic{Topic: t.Name, ID: t.ID.String(), Tiered: r.topicConfig(t).Tiered, Mirror: t.Mirror(), Protected: t.Protected(), Unanswered: unanswered}
+	status.Attached = t.AttachMode()
 	if q.showsConfigs(t) {
 		status.Retention, status.Overrides = r.retentionConfigs(t), r.topicConfigOverrides(t)
 	}

@@ -102,6 +102,9 @@ func (r *Reporter) describePartition(t *image.Topic, index int32) report.Partiti
 		o.SealsBy = r.sealDeadline(&o)
 	}
 	p.Seals, p.NextRetention = describeNextSegmentRoll(o, r.Now()), nextRetentionText(o)
+	if t.AttachMode().ReadOnly() {
+		p.Seals = "never: the topic is read-only"
+	}
 	if n := len(s.Segments); n > 0 {
 		p.ActiveOffset = new(s.Segments[n-1].Base)
 	}

@@ -4,6 +4,9 @@
 // Owns: when a partition is compared with its source, and why it waits; when a branch gives up inherited records that
 // are gone. May not touch: objects, other than to read them; replicas, which take their offsets from the catalog.
 //
+// The source's snapshot gives new partitions, configs and the schemas topic (growth.go). It also tells which names
+// no client may create automatically (source.go).
+//
 // These invariants hold across packages:
 //
 //   - A1 An attached node's store passes only Get, Head and List (objstore.ReadOnly).

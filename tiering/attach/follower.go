@@ -2,6 +2,7 @@ package attach
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"maps"
 	"sync"
@@ -45,9 +46,12 @@ type Follower struct {
 	cancel context.CancelFunc
 	done   sync.WaitGroup
 	growth growth // only the rounds use it
+	// readingSource holds an entry while the snapshot is read.
+	readingSource chan struct{}
 
 	mu         sync.Mutex
 	partitions map[cluster.TopicPartition]*followed
+	source     source
 	probed     bool
 	storeErr   error
 	growthErrs map[cluster.TopicID]error
@@ -78,7 +82,7 @@ type State struct {
 
 // New returns a Follower that has not contacted the store.
 func New(cfg Config) *Follower {
-	f := &Follower{cfg: cfg, partitions: map[cluster.TopicPartition]*followed{}}
+	f := &Follower{cfg: cfg, partitions: map[cluster.TopicPartition]*followed{}, readingSource: make(chan struct{}, 1)}
 	f.ctx, f.cancel = context.WithCancel(context.Background())
 	return f
 }
@@ -165,6 +169,9 @@ func (f *Follower) round(ctx context.Context) {
 	if obstacle == nil && f.cfg.Metadata.Image().AttachedLocation() != "" {
 		obstacle = f.catchUp(ctx)
 	}
+	if obstacle == nil {
+		f.followSnapshot(ctx) // first, so that new partitions get their records in this round
+	}
 	var steps errgroup.Group
 	steps.SetLimit(concurrentStepsMax)
 	for tp, p := range f.ledPartitions() {
@@ -180,9 +187,6 @@ func (f *Follower) round(ctx context.Context) {
 		})
 	}
 	_ = steps.Wait() // each error is its partition's reason to wait
-	if obstacle == nil {
-		f.addPartitions(ctx)
-	}
 }
 
 func (f *Follower) catchUp(ctx context.Context) error {
@@ -229,7 +233,11 @@ func (f *Follower) ledPartitions() map[cluster.TopicPartition]*followed {
 // stepAndRecord runs one step; p.stepping is held.
 func (f *Follower) stepAndRecord(ctx context.Context, tp cluster.TopicPartition, p *followed) {
 	began := f.cfg.Now()
-	f.record(tp, p, began, f.stepWithRetries(ctx, tp, &p.position))
+	err := f.stepWithRetries(ctx, tp, &p.position)
+	if (err == nil || errors.Is(err, ErrGoneFromSource)) && f.knownSource().uploadsOff[tp.Topic] {
+		err = ErrUploadsOff
+	}
+	f.record(tp, p, began, err)
 }
 
 func (f *Follower) record(tp cluster.TopicPartition, p *followed, began time.Time, err error) {

@@ -2,6 +2,7 @@ package attach
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -10,59 +11,142 @@ import (
 	"strandline/metadata/image"
 	"strandline/metadata/request"
 	"strandline/tiering/backup"
+	"strandline/tiering/recovery"
 )
 
-// growth is what the source's latest snapshot says about partition counts. Growth rewrites no manifest, so only that tells.
+// growth is what the rounds remember of following the source's snapshot.
 type growth struct {
-	snapshotKey string
-	partitions  map[cluster.TopicID]int32
-	failing     bool
+	// configsTaken holds the topics whose configs were compared with snapshot.
+	snapshot     *backup.Snapshot
+	configsTaken map[cluster.TopicID]bool
+	failing      bool
 }
 
-// addPartitions gives the followed topics the partitions that their source has added. The active broker with the lowest id does it.
-func (f *Follower) addPartitions(ctx context.Context) {
-	img := f.cfg.Metadata.Image()
-	first := slices.IndexFunc(img.Brokers(), (*image.Broker).Active)
-	if first < 0 || img.Brokers()[first].ID != f.cfg.Self || !slices.ContainsFunc(slices.Collect(img.Topics()), isFollowed) {
-		f.setGrowthErrors(nil)
+// followSnapshot takes over the changes that rewrite no manifest: new partitions, configs and the first schema. Every
+// broker reads the snapshot, and the active one with the lowest id makes the changes.
+func (f *Follower) followSnapshot(ctx context.Context) {
+	if img := f.cfg.Metadata.Image(); img.AttachedLocation() == "" || img.IsBranch() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	err := f.readPartitionCounts(ctx)
-	refused := map[cluster.TopicID]error{}
-	for t := range img.Topics() {
-		if count := f.growth.partitions[t.ID]; isFollowed(t) && int(count) > len(t.Partitions) {
-			if why := f.grow(ctx, img, t, count); why != nil {
-				refused[t.ID] = fmt.Errorf("the source has %d partitions, and the new ones cannot be added: %w", count, why)
-			}
-		}
+	s, err := f.readSource(ctx)
+	img := f.cfg.Metadata.Image()
+	first := slices.IndexFunc(img.Brokers(), (*image.Broker).Active)
+	if s.snapshot != nil && first >= 0 && img.Brokers()[first].ID == f.cfg.Self {
+		f.addPartitions(ctx, img, s)
+		err = errors.Join(err, f.attachSchemas(ctx, img, s))
+		err = errors.Join(err, f.updateConfigs(ctx, img, s))
+	} else {
+		f.setGrowthErrors(nil)
 	}
-	f.setGrowthErrors(refused)
 	if err != nil && !f.growth.failing && f.ctx.Err() == nil {
-		f.cfg.Logger.Warn("the source's snapshot cannot be read, so followed topics get no new partitions", "error", err)
+		f.cfg.Logger.Warn("the source's new partitions, configs or first schema may not arrive", "error", err)
 	}
 	f.growth.failing = err != nil
 }
 
-func (f *Follower) readPartitionCounts(ctx context.Context) error {
-	snapshot, key, err := backup.ReadSnapshotAfter(ctx, f.cfg.Store, f.writer().Layout, f.growth.snapshotKey)
-	f.growth.snapshotKey = key
-	if snapshot == nil {
-		return err
-	}
-	f.growth.partitions = map[cluster.TopicID]int32{}
-	for _, t := range snapshot.Topics {
-		f.growth.partitions[cluster.TopicID(t.ID)] = t.Partitions
-	}
-	return nil
+func (f *Follower) submitFollowed(ctx context.Context, t request.AttachedTopic) error {
+	t.Mode = string(config.AttachFollowed)
+	_, err := f.cfg.Metadata.Submit(ctx, request.AttachTopics{
+		Location: f.cfg.Metadata.Image().AttachedLocation(),
+		Topics:   []request.AttachedTopic{t},
+	})
+	return err
 }
 
-func (f *Follower) grow(ctx context.Context, img *image.Image, t *image.Topic, count int32) error {
-	_, err := f.cfg.Metadata.Submit(ctx, request.AttachTopics{
-		Location: img.AttachedLocation(), Branch: img.IsBranch(),
-		Topics: []request.AttachedTopic{{ID: t.ID, Name: t.Name, Partitions: count, Mode: string(config.AttachFollowed)}},
+// attachSchemas adds the schemas topic, if the source has created it after the attachment. The steps then fill it.
+func (f *Follower) attachSchemas(ctx context.Context, img *image.Image, s source) error {
+	if t, exists := img.Topic(cluster.SchemasTopic); exists && t.Hold == cluster.NoHold {
+		return nil
+	}
+	saved := f.attachable(s, cluster.SchemasTopic)
+	isOther := func(name string) bool { return name != cluster.SchemasTopic }
+	if saved == nil || slices.ContainsFunc(img.TopicsWithHold(cluster.HoldOffline), isOther) {
+		return nil // an unfinished `tier attach` brings the schemas itself
+	}
+	id := cluster.TopicID(saved.ID)
+	err := f.submitFollowed(ctx, request.AttachedTopic{
+		ID:         id,
+		Name:       saved.Name,
+		Partitions: 1,
+		Configs:    recovery.AttachedConfigs(saved.Configs, s.snapshot, saved),
 	})
+	if err != nil {
+		return err
+	}
+	_, err = f.cfg.Metadata.Submit(ctx, request.EaseHolds{Topics: []cluster.TopicID{id}, To: cluster.NoHold})
+	return err
+}
+
+// updateConfigs gives the followed topics their source's configs, once for each snapshot. It returns the last error.
+func (f *Follower) updateConfigs(ctx context.Context, img *image.Image, s source) (last error) {
+	if f.growth.snapshot != s.snapshot {
+		f.growth.snapshot = s.snapshot
+		f.growth.configsTaken = map[cluster.TopicID]bool{}
+	}
+	for t := range img.Topics() {
+		if !isFollowed(t) || s.topics[t.ID] == nil || f.growth.configsTaken[t.ID] {
+			continue
+		}
+		taken, err := f.updateTopicConfigs(ctx, t, s)
+		if err != nil {
+			last = fmt.Errorf("%s: %w", t.Name, err)
+		}
+		f.growth.configsTaken[t.ID] = taken
+	}
+	return last
+}
+
+// updateTopicConfigs reports whether a topic has its source's configs, and otherwise asks for them. The next round
+// checks again, because a controller of an older release ignores them.
+func (f *Follower) updateTopicConfigs(ctx context.Context, t *image.Topic, s source) (taken bool, _ error) {
+	saved := s.topics[t.ID]
+	configs := recovery.AttachedConfigs(saved.Configs, s.snapshot, saved)
+	if hasConfigs(t, configs) {
+		return true, nil
+	}
+	m, err := f.writer().Latest(ctx, cluster.TopicPartition{Topic: t.ID})
+	if err != nil {
+		return false, err
+	}
+	if m != nil && !m.Deleted && m.CreatedMs > s.snapshot.CreatedMs { // a later manifest wins, as in the plan
+		configs = recovery.AttachedConfigs(m.Configs, s.snapshot, saved)
+	}
+	if hasConfigs(t, configs) {
+		return true, nil
+	}
+	update := request.AttachedTopic{ID: t.ID, Name: t.Name, Partitions: int32(len(t.Partitions)), Configs: configs}
+	return false, f.submitFollowed(ctx, update)
+}
+
+func hasConfigs(t *image.Topic, configs map[string]string) bool {
+	for key, value := range configs {
+		if t.Configs[key] != value {
+			return false
+		}
+	}
+	return true
+}
+
+// addPartitions gives the followed topics the partitions that their source has added.
+func (f *Follower) addPartitions(ctx context.Context, img *image.Image, s source) {
+	refused := map[cluster.TopicID]error{}
+	for t := range img.Topics() {
+		saved := s.topics[t.ID]
+		if saved == nil || !isFollowed(t) || int(saved.Partitions) <= len(t.Partitions) {
+			continue
+		}
+		if why := f.grow(ctx, t, saved.Partitions); why != nil {
+			refused[t.ID] = fmt.Errorf("the source has %d partitions, and the new ones cannot be added: %w",
+				saved.Partitions, why)
+		}
+	}
+	f.setGrowthErrors(refused)
+}
+
+func (f *Follower) grow(ctx context.Context, t *image.Topic, count int32) error {
+	err := f.submitFollowed(ctx, request.AttachedTopic{ID: t.ID, Name: t.Name, Partitions: count})
 	if err != nil {
 		return err
 	}

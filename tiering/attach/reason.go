@@ -18,6 +18,7 @@ const (
 	ReasonDiffers     Reason = "differs"
 	ReasonDamaged     Reason = "damaged"
 	ReasonNewerFormat Reason = "newer-format"
+	ReasonUploadsOff  Reason = "uploads-off"
 	ReasonStore       Reason = "store"
 	ReasonOther       Reason = "other"
 	ReasonUnfinished  Reason = "unfinished"
@@ -29,6 +30,7 @@ var causesByReason = []struct {
 	causes []error
 }{
 	{ReasonDeleted, []error{ErrDeletedAtSource, ErrGoneFromSource}},
+	{ReasonUploadsOff, []error{ErrUploadsOff}},
 	{ReasonDiffers, []error{recovery.ErrSourceDiffers}},
 	{ReasonNewerFormat, []error{manifest.ErrVersion}},
 	{ReasonDamaged, []error{manifest.ErrCorrupt, objstore.ErrNotFound, objstore.ErrTooLarge}},

@@ -23,6 +23,7 @@ const (
 var (
 	ErrDeletedAtSource = errors.New("the source has deleted the topic; it is followed again if the source recovers it")
 	ErrGoneFromSource  = errors.New("the store has no manifest of the partition any more, so the source has deleted the topic")
+	ErrUploadsOff      = errors.New("the source has switched the topic's tier or uploads off")
 )
 
 // position is the last manifest that a partition has adopted, and the catalog's generation after that.

@@ -49,6 +49,9 @@ func printTopic(s report.Topic) error {
 	if s.Mirror != "" {
 		fmt.Fprintf(w, "mirror\t%s; read-only, see `strandline mirror status %[1]s --topic %s`\n", s.Mirror, s.Topic)
 	}
+	if s.Attached != config.NotAttached {
+		fmt.Fprintf(w, "attached\t%s; %s\n", s.Attached, attachModeTexts[s.Attached])
+	}
 	if s.Protected {
 		fmt.Fprintf(w, "protected\t%s\n", protectionText(s))
 	}
@@ -57,6 +60,9 @@ func printTopic(s report.Topic) error {
 	})
 	for _, r := range slices.Concat(s.Retention, others) {
 		value, meaning := output.SettingText(r.Key, r.Value)
+		if ops.HasNoEffect(r.Key, s.Attached) {
+			meaning = "no effect in this attached topic"
+		}
 		fmt.Fprintf(w, "%s\t%s\t(%s)\t%s\n", r.Key, value, r.Source, meaning)
 	}
 	fmt.Fprintln(w, "\npartition\tleader\tlog start\tlocal start\tremote end\thigh watermark\tlocal size\tremote size")
@@ -72,6 +78,10 @@ func printTopic(s report.Topic) error {
 			fmt.Fprintf(w, "partition %d\toffline: %s\n", p.Partition, p.Offline)
 			continue
 		}
+		if a := p.Attachment; a != nil && a.Mode.ReadOnly() {
+			fmt.Fprintf(w, "partition %d\t%s\n", p.Partition, readOnlyPartitionText(a))
+			continue
+		}
 		fmt.Fprintf(w, "partition %d\tactive segment seals: %s\n\tnext retention pass: %s\n", p.Partition, p.Seals, p.NextRetention)
 		if p.OpenTransaction != nil {
 			fmt.Fprintf(w, "\t%s\n", output.OpenTransactionText(p.OpenTransaction))
@@ -83,6 +93,22 @@ func printTopic(s report.Topic) error {
 		}
 	}
 	return w.Flush()
+}
+
+var attachModeTexts = map[config.AttachMode]string{
+	config.AttachFollowed: "read-only, and follows the source's uploads, retention and compaction",
+	config.AttachFrozen:   "read-only, and never changes",
+	config.AttachBranch:   "no retention or compaction runs, so free space with `strandline topic trim`",
+}
+
+func readOnlyPartitionText(a *report.Attachment) string {
+	switch {
+	case a.Waiting != "":
+		return "waiting: " + a.Waiting
+	case a.LagSeconds != nil:
+		return fmt.Sprintf("%.0f s behind the source's store", *a.LagSeconds)
+	}
+	return "served from the source's store"
 }
 
 // printReplicas lists the copies of a replicated topic.

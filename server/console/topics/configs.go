@@ -69,6 +69,11 @@ func (c configRow) FixedFor(t report.TopicTraits) bool {
 	return ofTier || config.IsAttachStateKey(c.Key) || t.ReadOnly && config.IsMirroredKey(c.Key)
 }
 
+// HasNoEffectOn reports whether the config does nothing, because the topic is attached.
+func (c configRow) HasNoEffectOn(t report.TopicTraits) bool {
+	return topic.HasNoEffect(c.Key, t.Attached)
+}
+
 var configListing = page.TableSpec[configRow]{
 	Noun: "config", PerPage: 1000, Text: func(c configRow) string { return c.Key + " " + c.Title() },
 }

@@ -22,7 +22,8 @@ var (
 		"Longest time since a followed partition led by this broker was known to match the source's store. The delay of the source's uploads is not included.")
 	attachedWaiting = desc("strandline_attached_waiting_partitions",
 		"Attached partitions led by this broker that wait, by reason: deleted, differs, damaged, newer-format, store, unfinished, other, "+
-			"or growth for a topic that lacks new partitions. Reasons without partitions are absent.", "reason")
+			"uploads-off, or growth for a topic that lacks new partitions. Reasons without partitions are absent.",
+		"reason")
 	attachedTopicInfo = desc("strandline_attached_topic_info",
 		"1 for each attached topic, up to metrics.partition.series.max. Topics that wait or lag come first.", "topic", "mode")
 	attachedTopicLag     = desc("strandline_attached_topic_lag_seconds", "strandline_attached_lag_seconds of one topic in strandline_attached_topic_info.", "topic")
