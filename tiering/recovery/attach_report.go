@@ -50,12 +50,9 @@ func listingCostOf(partitions int, b config.Broker) *ListingCost {
 
 // LossRefusal says why an attachment with losses is refused, and names the remedies.
 func (p *Plan) LossRefusal() string {
-	return p.explainLoss() + ". To attach only other topics, name them with --topic"
-}
-
-func (p *Plan) explainLoss() string {
 	const remedy = "--accept-loss leaves those partitions empty"
-	const putBack = "the store cannot serve all that the plan names. Put the objects back, or "
+	const putBack = "the store cannot serve all that the plan names. " +
+		"Put the objects back, or name other topics with --topic. "
 	if p.Mode == config.AttachFollowed {
 		return putBack + "--accept-loss follows those partitions anyway, and their consumers stop at what is missing"
 	} else if p.AsOfMs == 0 {
@@ -68,7 +65,7 @@ func (p *Plan) explainLoss() string {
 	if p.servesRemovedRecords() {
 		text += "A later time may lack the removed records that the other partitions have at this one. "
 	}
-	return text + remedy
+	return text + "To attach only other topics, name them with --topic. " + remedy
 }
 
 // servesRemovedRecords reports whether a view has offsets below its source's log start.
