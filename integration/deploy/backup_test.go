@@ -19,6 +19,7 @@ import (
 const (
 	tierCompacted         = "log.remote.storage.compacted.enable"
 	tierCompactedVariable = "STRANDLINE_LOG_REMOTE_STORAGE_COMPACTED_ENABLE"
+	recoveryWindow        = "remote.recovery.window.ms" // likewise, because it delays erasure
 )
 
 func repoText(t *testing.T, name string) string {
@@ -59,7 +60,7 @@ func TestShippedFilesLeaveTheTierAlone(t *testing.T) {
 		for _, file := range files {
 			text, err := os.ReadFile(file)
 			require.NoError(t, err)
-			require.NotRegexp(t, `(?i)remote[._]stor(e[._]url|age)`, comment.ReplaceAllString(string(text), ""), file)
+			require.NotRegexp(t, `(?i)remote[._](store[._]url|storage|recovery)`, comment.ReplaceAllString(string(text), ""), file)
 		}
 	}
 }
@@ -92,9 +93,11 @@ func TestOwnMachinesTierCompactedTopicsByTheirRecipe(t *testing.T) {
 		"hosts": []string{"a"}, "endpoint": "http://minio:9000", "binary_url": "file:///strandline", "binary_sha256": strings.Repeat("0", 64),
 	})
 	require.NotContains(t, tfOutput[map[string]string](r, "install_scripts")["1"], "remote.storage")
+	require.NotContains(t, tfOutput[map[string]string](r, "install_scripts")["1"], recoveryWindow)
 	tfWrite(t, filepath.Join(r.dir, "terraform.tfvars"), regexp.MustCompile(`settings += \{.*`).FindString(repoText(t, "docs/deploy.md"))+"\n")
 	r.run("apply", "-auto-approve")
 	require.Contains(t, tfOutput[map[string]string](r, "install_scripts")["1"], "\n"+tierCompacted+"=true\n")
+	require.Contains(t, tfOutput[map[string]string](r, "install_scripts")["1"], "\n"+recoveryWindow+"=86400000\n")
 }
 
 // The part of the AWS module that knows a cluster's age needs no provider.
@@ -126,9 +129,15 @@ locals {
 	require.Contains(t, apply(existing, present), "0 added, 0 changed, 0 destroyed")
 	require.Equal(t, map[string]string{"replica.selector.class": "org.apache.kafka.common.replica.RackAwareReplicaSelector"}, tfOutput[map[string]string](existing, "settings"))
 
+	withoutWindow := tfOpen(t, "without-window")
+	apply(withoutWindow, regexp.MustCompile(`"`+recoveryWindow+`".*`).ReplaceAllString(present, ""))
+	require.Contains(t, apply(withoutWindow, present), "0 added, 0 changed, 0 destroyed")
+	require.NotContains(t, tfOutput[map[string]string](withoutWindow, "settings"), recoveryWindow)
+
 	fresh := tfOpen(t, "fresh")
 	apply(fresh, present)
 	fresh.run("plan", "-detailed-exitcode")
+	require.Equal(t, "86400000", tfOutput[map[string]string](fresh, "settings")[recoveryWindow])
 	require.Equal(t, "true", tfOutput[map[string]string](fresh, "settings")[tierCompacted])
 	apply(fresh, present, `-var=settings={"`+tierCompacted+`"="false"}`)
 	require.Equal(t, "false", tfOutput[map[string]string](fresh, "settings")[tierCompacted])

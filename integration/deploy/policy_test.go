@@ -35,6 +35,8 @@ const policySecret = "secret-of-the-brokers"
 
 // policySettings shorten the timers that the job waits for.
 var policySettings = map[string]string{
+	recoveryWindow: "0", // the AWS module would keep deleted objects for a day
+
 	"log.initial.task.delay.ms": "100", "log.retention.check.interval.ms": "200", "log.segment.delete.delay.ms": "100",
 	"remote.log.manager.task.interval.ms": "200", "remote.manifest.interval.ms": "500", "remote.object.delete.delay.ms": "100",
 	"remote.store.part.size.bytes": "5242880", "group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "3",

@@ -15,6 +15,7 @@ func (s *clusterSetup) clusterProperties() []byte {
 
 const serverTemplate = `# Put your own settings, such as log.dirs, here or in a second --config file.
 # For a backup, set remote.store.url and log.remote.storage.compacted.enable=true.
+# remote.recovery.window.ms=86400000 then allows undoing a deletion for a day, and delays erasure as long.
 node.id=%[1]d
 process.roles=%[2]s
 controller.quorum.voters=%[3]s

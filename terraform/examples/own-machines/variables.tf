@@ -31,7 +31,7 @@ variable "voter_count" {
 }
 
 variable "settings" {
-  description = "Further keys of server.properties. Give a new cluster log.remote.storage.compacted.enable=true, so that its backup covers compacted topics."
+  description = "Further keys of server.properties. Give a new cluster log.remote.storage.compacted.enable=true, so that its backup covers compacted topics. Also give it remote.recovery.window.ms=86400000, which allows undoing a deletion for 24 hours and delays erasure as long."
   type        = map(string)
   default     = {}
 }

@@ -17,7 +17,12 @@ resource "terraform_data" "identity" {
 
   # The settings of a new cluster. Changes are ignored, so an existing cluster keeps those that
   # it began with, or none, when it takes a newer module.
-  triggers_replace = { "log.remote.storage.compacted.enable" = "true" }
+  triggers_replace = {
+    "log.remote.storage.compacted.enable" = "true"
+
+    # A deletion can be undone for 24 hours. This delays erasure from the bucket by as long.
+    "remote.recovery.window.ms" = "86400000"
+  }
 
   lifecycle {
     ignore_changes = [input, triggers_replace]
