@@ -99,6 +99,8 @@ type Node struct {
 	Note string `json:"note,omitempty"`
 	// Findings holds the problems in Note in structured form. Older releases omit it.
 	Findings []finding.Finding `json:"findings,omitempty"`
+	// RecoveryWindowMs is as in ProbeResult.
+	RecoveryWindowMs *int64 `json:"recoveryWindowMs,omitempty"`
 }
 
 // UnreachableBrokersText says in a sentence which brokers a node cannot reach.

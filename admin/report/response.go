@@ -83,6 +83,8 @@ type ProbeResult struct {
 	BadObjects int                `json:"badObjects,omitempty"` // damaged and missing objects that the broker knows of
 
 	BundleDeletionFails bool `json:"bundleDeletionFails,omitempty"` // the broker keeps failing to delete expired bundles
+	// RecoveryWindowMs is as in Store. It is also absent before 0.8.
+	RecoveryWindowMs *int64 `json:"recoveryWindowMs,omitempty"`
 	// Certificates are the warnings of expiring certificates. They do not affect readiness.
 	Certificates []finding.Finding `json:"certificates,omitempty"`
 	// AttachedWaiting is as in Node.

@@ -225,34 +225,3 @@ func Status(ctx context.Context, c *client.Flags, name string) (s report.Topic, 
 	}
 	return s, nil
 }
-
-// DeleteOptions changes the checks that precede a deletion.
-type DeleteOptions struct {
-	Force    bool // delete even the transaction log
-	WillWait bool // the caller will wait until the topic's objects are deleted
-}
-
-// Delete deletes a topic. It does not wait for the objects in the tier.
-func Delete(ctx context.Context, c *client.Flags, name string, opts DeleteOptions) (id kadm.TopicID, err error) {
-	if err := guardInternalTopic(c, name, opts.Force); err != nil {
-		return id, err
-	}
-	if opts.WillWait { // check that the wait is possible before deleting anything
-		if _, err := Status(ctx, c, name); err != nil {
-			return id, err
-		}
-	}
-	err = c.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) error {
-		resp, err := adm.DeleteTopics(ctx, name)
-		if err != nil {
-			return err
-		}
-		r, err := resp.On(name, nil)
-		if err == nil {
-			err = r.Err
-		}
-		id = r.ID
-		return ErrorWithBrokerMessage(name, err, r.ErrMessage)
-	})
-	return id, err
-}

@@ -29,6 +29,7 @@ type TrimPlan struct {
 	Topic, TopicID string
 	Cuts           []PartitionTrim
 	Warnings       []string
+	Undo           Undo `json:"-"` // set if the trim deletes any offset
 }
 
 // PartitionTrim is the change of one partition's log start offset: one line of `topic trim`.
@@ -175,6 +176,7 @@ func (t TrimOptions) Preview(ctx context.Context, c *client.Flags, name string) 
 			}
 		}
 		if plan.Cuts, err = planPartitionTrims(ctx, conn.Admin(), name, partitions, before); err == nil && plan.Offsets() > 0 {
+			plan.Undo = undoOfTrim(name, askUndo(ctx, conn, name))
 			groups, _ := group.ListWithLag(ctx, conn, group.ConsoleStepTimeout) // best effort: trimming must work without permission to describe groups
 			plan.Warnings = append(plan.Warnings, plan.unconsumedRecordWarnings(groups)...)
 		}
@@ -238,8 +240,9 @@ func (p TrimPlan) unconsumedRecordWarnings(groups []group.Group) (warnings []str
 }
 
 // Apply deletes exactly the previewed records, unless the topic has been created again since.
-// It returns the trims that succeeded, even with an error.
+// With a recovery window, it uploads them first. It returns the trims that succeeded, even with an error.
 func (p TrimPlan) Apply(ctx context.Context, c *client.Flags) (TrimPlan, error) {
+	p.Undo = p.uploadFirst(ctx, c)
 	cuts := slices.Clone(p.Cuts)
 	err := c.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) error {
 		topics, err := adm.ListTopicsWithInternal(ctx, p.Topic)

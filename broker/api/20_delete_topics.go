@@ -11,7 +11,8 @@ import (
 	"strandline/metadata/request"
 )
 
-// deleteTopics deletes topics, each independently.
+// deleteTopics deletes topics, each independently. With a recovery window, it first uploads their records. If the
+// request has ExtensionTag, that tag of a deleted topic names the records that were not uploaded.
 //
 // Versions: up to v5 topics are identified by name. v6 accepts a name or an id, and returns both.
 func (h *Handler) deleteTopics(ctx context.Context, c call, req *kmsg.DeleteTopicsRequest) *kmsg.DeleteTopicsResponse {
@@ -70,12 +71,19 @@ func (h *Handler) deleteTopics(ctx context.Context, c call, req *kmsg.DeleteTopi
 	if len(asked) == 0 {
 		return resp
 	}
+	var unsaved map[cluster.TopicID]string
+	if h.cfg.SaveBeforeDeletion != nil {
+		unsaved = h.cfg.SaveBeforeDeletion(ctx, asked)
+	}
 	for i, err := range h.submitItemsToController(ctx, request.DeleteTopics{Topics: asked}, len(asked)) {
 		out := &resp.Topics[at[i]]
 		o := outcomeOf(err)
 		quota.refundIfRefused(asked[i], o.code)
 		switch o.code {
 		case codeNone:
+			if text := unsaved[out.TopicID]; text != "" && len(ExtensionTagOf(&req.UnknownTags)) > 0 {
+				out.UnknownTags.Set(ExtensionTag, []byte(text))
+			}
 			continue
 		case codeUnknownTopicOrPartition:
 			o = errorOutcome(o.code, textUnknownTopic)

@@ -78,6 +78,8 @@ type Config struct {
 	CatchUp func(ctx context.Context) error
 	// RefuseAutoCreation, if set, returns the reason for each topic that must not be created automatically.
 	RefuseAutoCreation func(ctx context.Context, topics []string) map[string]error
+	// SaveBeforeDeletion, if set, uploads topics within a part of ctx's time, and describes what it could not save.
+	SaveBeforeDeletion func(ctx context.Context, topics []request.TopicRef) map[cluster.TopicID]string
 	// Authorizer checks each request's rights; nil: every client may do everything.
 	Authorizer *authorizer.Authorizer
 	// Audit logs the changes that clients request. It may be nil.

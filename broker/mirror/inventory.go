@@ -268,7 +268,7 @@ func TopicNotes(source map[string]SourceTopic, here Destination) []finding.Findi
 		"this mirror has %d of the %d topics that the source lists; the source hides the topics that the mirror's user may not describe, so check that count as an administrator there", copied, listed)}
 	notes.add("topics-are-not-selected", "these topics are not selected, and stay at the source with their group offsets: %s; add those that you need with `mirror alter --topics` or `--exclude`", unselected)
 	notes.add("topic-configs-are-not-copied", "these topic configs are not copied: %s; set those that you need with `strandline topic alter`", configs)
-	notes.add("topics-have-fewer-replicas", "these topics have fewer replicas here than at the source: %s; add replicas with `kafka-reassign-partitions.sh`", fewerReplicas)
+	notes.add("topics-have-fewer-replicas", "these topics have fewer replicas here than at the source: %s; add replicas with `strandline topic alter --replication-factor`", fewerReplicas)
 	return notes
 }
 

@@ -169,7 +169,7 @@ var table = map[string][]string{
 	"admin/produce": {"admin/client", "admin/output", "admin/usage"},
 	"admin/quota":   {"admin/client", "admin/output"},
 	"admin/tier":    {"admin/output", "admin/report", "admin/units", "tiering/billing"},
-	"admin/topic":   {"admin/client", "admin/group", "admin/output", "admin/report", "admin/usage", "tiering/backup"},
+	"admin/topic":   {"admin/client", "admin/group", "admin/output", "admin/report", "admin/units", "admin/usage", "broker/api", "tiering/backup"},
 	"admin/txn":     {"admin/client", "admin/output"},
 	"admin/user":    {"admin/client"},
 

@@ -30,11 +30,11 @@ func TestKafkaCluster(t *testing.T) {
 func TestKafkaFeaturesAndQuorum(t *testing.T) {
 	t.Parallel()
 	s := kit.Start(t, nil)
-	require.Regexp(t, `Feature: strandline\.version\s+SupportedMinVersion: 1\s+SupportedMaxVersion: 7\s+FinalizedVersionLevel: 1`,
+	require.Regexp(t, `Feature: strandline\.version\s+SupportedMinVersion: 1\s+SupportedMaxVersion: 8\s+FinalizedVersionLevel: 1`,
 		tool(t, s, "", "FeatureCommand", "describe"))
 	out, errOut, code := kit.KafkaTool(t, "", "org.apache.kafka.tools.FeatureCommand", "--bootstrap-server", s.Addr, "downgrade", "--feature", "strandline.version=0")
 	require.NotZero(t, code)
-	require.Contains(t, out+errOut, "Local controller 1 only supports versions 1-7")
+	require.Contains(t, out+errOut, "Local controller 1 only supports versions 1-8")
 	status := tool(t, s, "", "MetadataQuorumCommand", "describe", "--status")
 	require.Regexp(t, `LeaderId:\s+1\n`, status)
 	require.Regexp(t, `CurrentVoters:\s+\[\{"id": 1, "directoryId": "\S{22}", "endpoints": \["PLAINTEXT://127\.0\.0\.1:\d+"\]\}\]`, status)

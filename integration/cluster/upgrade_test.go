@@ -22,11 +22,12 @@ import (
 )
 
 // TestRollingUpgrade upgrades a cluster from the last release. A repair and a protected topic raise the cluster's
-// level while a node of that release runs, and every node can still go back afterwards.
+// level while a node of that release runs, and every node can still go back afterwards. A recovery window that is set
+// at run time waits for the last node, and then locks that release out.
 func TestRollingUpgrade(t *testing.T) {
 	// The build comes before t.Parallel, so that the compiler does not starve the clusters of other tests.
 	level := len(kit.Releases)
-	previous, _ := kit.EarlierBuild(t, cmp.Or(os.Getenv("TEST_UPGRADE_FROM"), kit.Releases[level]))
+	previous, built := kit.EarlierBuild(t, cmp.Or(os.Getenv("TEST_UPGRADE_FROM"), kit.Releases[level]))
 	t.Parallel()
 	u := upgradeAllButNode3(t, previous, level)
 
@@ -38,11 +39,35 @@ func TestRollingUpgrade(t *testing.T) {
 	require.True(t, u.verifies())
 	u.stop(3)
 	u.start(3, "")
+
+	setWindow := []string{"cluster", "config", "set", "remote.recovery.window.ms=86400000"}
+	if built {
+		_, _, code := u.Node(2).CLI("", setWindow...)
+		require.Equal(t, 1, code, "a controller of either release refuses")
+	}
+	u.stop(1)
+	if built {
+		kit.Eventually(t, kit.ClusterTimeout, "an upgraded controller names the stopped node", func() bool {
+			_, refusal, code := u.Node(2).CLI("", setWindow...)
+			require.Equal(t, 1, code)
+			return strings.Contains(refusal, "needs level 8 of strandline.version on every node: upgrade node 1")
+		})
+	}
+	u.start(1, "")
 	u.damaged.records()
 	u.clients.stopAndCheck()
 	require.Equal(t, level, u.Node(1).Feature(levelFeature))
 	_, err := u.clients.admin.DeleteTopic(t.Context(), "ledger")
 	require.ErrorIs(t, err, kerr.PolicyViolation)
+
+	_, stderr, code := u.Node(2).CLI("", setWindow...)
+	require.Zero(t, code, stderr)
+	kit.Eventually(t, kit.ClusterTimeout, "node 3 knows the new level", func() bool {
+		return u.Node(3).Feature(levelFeature) == levelAfterWindow
+	})
+	if built {
+		buildIsRefused(t, u.Cluster, previous, levelAfterWindow)
+	}
 }
 
 // TestUpgradeFromLevel6 requires that a node of level 6 allows a repair, but no feature of level 7.
@@ -128,11 +153,13 @@ func TestUpgradeFromLevel5(t *testing.T) {
 	buildIsRefused(t, u.Cluster, previous, levelAfterRepair)
 }
 
-// The format levels of a rollingUpgrade: that of its bucket topic, that of a repair, and that of a cluster that attaches to it.
+// The format levels of a rollingUpgrade: those of its bucket topic, a repair, a cluster that attaches to it, and a
+// recovery window that is set at run time.
 const (
 	levelBeforeRepair = 5
 	levelAfterRepair  = 6
 	levelAfterAttach  = 7
+	levelAfterWindow  = 8
 )
 
 // rollingUpgrade is three nodes that change their builds under load.

@@ -50,7 +50,7 @@ func TestTrimmingATieredTopic(t *testing.T) {
 	b.Follow(".actions a", "Trim")
 	b.Fill("[name=time]", "2026-01-31T08:04")
 	b.Follow("#target button")
-	b.See("#preview", "deletes 3 offsets", "group "+reader+" has not read 1 of", "--before 2026-01-31T08:04:00Z --execute")
+	b.See("#preview", "deletes 3 offsets", "This cannot be undone, because", "group "+reader+" has not read 1 of", "--before 2026-01-31T08:04:00Z --execute")
 	b.Shoot("trim-preview")
 	b.Fill("[name=confirm]", topic)
 	b.Follow("#preview button.danger")

@@ -62,6 +62,7 @@ func features() []feature {
 		{name: "quotas", change: changeQuota, portray: portrayQuotas},
 		{name: "protection", change: protectTopic},
 		{name: "mirrors", change: changeSource, portray: checkMirror, concede: adoptMirrorTopics},
+		{name: "a recovery window set at run time", change: lengthenRecoveryWindow, portray: portrayDefaults, concede: concedeDefaults},
 		{name: "attach", flushed: followSubject, last: viewThePast},
 		{name: "branches", last: branchOff},
 	}

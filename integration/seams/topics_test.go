@@ -176,6 +176,17 @@ func concedeTopics(w *world, plan *recovery.Plan, _ portrait) {
 
 func openRecoveryWindow(_ *world, file map[string]string) { file["remote.recovery.window.ms"] = month }
 
+// lengthenRecoveryWindow sets a window of a year, which a recovery must keep.
+func lengthenRecoveryWindow(w *world) {
+	if w.streams[undeleteFeature] == nil || w.chance(2) { // some seeds stay without a window
+		return
+	}
+	w.note("recovery window of a year")
+	w.both(func(c *cluster) {
+		c.alter(kmsg.ConfigResourceTypeBroker, "", changes{"remote.recovery.window.ms": new("31536000000")})
+	})
+}
+
 // deleteOrUndelete deletes a topic by mistake, so the twin keeps it. The undelete follows
 // at once or in a later round, and so perhaps on another cluster.
 func deleteOrUndelete(w *world) {

@@ -180,10 +180,10 @@ func TestLevels(t *testing.T) {
 		_, err := Encode(Command{Level: 1, Records: []Record{r}})
 		require.Equal(t, LevelOf(r) > 1, errors.Is(err, ErrAboveLevel), name)
 	}
-	b, err := Encode(Command{Level: 8, Records: []Record{samples["topic_deleted"]}})
+	b, err := Encode(Command{Level: Level + 1, Records: []Record{samples["topic_deleted"]}})
 	require.NoError(t, err)
 	_, err = Decode(b)
-	require.ErrorContains(t, err, "supports level 8 of strandline.version")
+	require.ErrorContains(t, err, "supports level 9 of strandline.version")
 }
 
 func TestRefuses(t *testing.T) {
@@ -221,7 +221,7 @@ func TestUnknownRecord(t *testing.T) {
 		var ue *UnknownRecordError
 		require.True(t, errors.As(err, &ue), "%v", err)
 		require.Equal(t, Level+1, ue.Needs)
-		require.ErrorContains(t, err, "supports level 8 of strandline.version")
+		require.ErrorContains(t, err, "supports level 9 of strandline.version")
 	}
 }
 

@@ -113,8 +113,8 @@ type Broker struct {
 	TierManifestEvery  time.Duration
 	TierAttachEvery    time.Duration // remote.attach.interval.ms
 	TierDeleteDelay    time.Duration // grace period before an object is deleted
-	TierRecoveryWindow time.Duration
-	BackupCredentials  bool // remote.backup.credentials.enable
+	TierRecoveryWindow time.Duration // only the static value; see image.Image.RecoveryWindow
+	BackupCredentials  bool          // remote.backup.credentials.enable
 }
 
 // Store configures the object store of the tier.

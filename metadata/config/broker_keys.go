@@ -184,8 +184,10 @@ func storeKeys() []Key {
 		defineKey("remote.object.delete.delay.ms", Long, "60000", atLeast(0), "How long an object stays in the store after its segment was removed, so that reads in progress can finish.").notInKafka(),
 		defineKey("remote.backup.credentials.enable", Bool, "false", nil,
 			"Whether the cluster's snapshot in the object store holds the SCRAM credentials. Read access to the store then allows guessing passwords offline. Set it on every broker.").notInKafka(),
-		defineKey("remote.recovery.window.ms", Long, "0", atLeast(0),
-			"How long after its deletion a tiered topic can be brought back with strandline tier recover --topic. Every object that is no longer needed stays in the store for that long.").notInKafka(),
+		clusterWide(defineKey(RecoveryWindowKey, Long, "0", atLeast(0),
+			"How long a deletion of tiered records or of a tiered topic can be undone. "+
+				"Every object that is no longer needed stays in the store for that long, which delays erasure. "+
+				"Setting it at run time raises the cluster to format level 8.").notInKafka()),
 		optionalKey("log.remote.storage.enable", Bool, nil,
 			"Default of remote.storage.enable for new topics that are not compacted. If not set, it is true when remote.store.url is set.").notInKafka(),
 		defineKey("log.remote.storage.compacted.enable", Bool, "false", nil,

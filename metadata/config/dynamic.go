@@ -38,6 +38,9 @@ func findBrokerKey(name string) (Key, bool) {
 	return k, true
 }
 
+// OverrideKey finds the key that a dynamic broker override names. The name may have a listener prefix.
+func OverrideKey(name string) (Key, bool) { return findBrokerKey(name) }
+
 // brokerKeyOrUnknown is findBrokerKey for dynamic overrides, which may have any name.
 // An unknown key has no type, so its value is treated as a secret.
 func brokerKeyOrUnknown(name string) Key {
@@ -120,6 +123,9 @@ func ValidateDynamicBroker(l Layers, changed []string, allBrokers bool) error {
 	return checkPerIPConnectionLimits(l)
 }
 
+// isClusterOnlyKey reports whether a dynamic key cannot be set for a single broker.
+func isClusterOnlyKey(name string) bool { return isTopicPolicyKey(name) || name == RecoveryWindowKey }
+
 // checkUpdateModes rejects keys that cannot be set at this level, with Kafka's messages.
 func checkUpdateModes(keys []Key, allBrokers bool) error {
 	for _, check := range []struct {
@@ -129,7 +135,7 @@ func checkUpdateModes(keys []Key, allBrokers bool) error {
 		{"Cannot update these configs dynamically", func(k Key) bool { return k.Dynamic == ReadOnly }},
 		{"These security configs can be dynamically updated only per-listener using the listener prefix", func(k Key) bool { return k.Dynamic == PerListener }},
 		{"Cannot update these configs at default cluster level, broker id must be specified", func(k Key) bool { return allBrokers && k.Dynamic == PerBroker }},
-		{"Cannot update these configs for one broker, set them at default cluster level", func(k Key) bool { return !allBrokers && isTopicPolicyKey(k.Name) }},
+		{"Cannot update these configs for one broker, set them at default cluster level", func(k Key) bool { return !allBrokers && isClusterOnlyKey(k.Name) }},
 	} {
 		var names []string
 		for _, k := range keys {

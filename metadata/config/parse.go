@@ -196,7 +196,7 @@ func parseScalarFields(v values) Broker {
 		TierManifestEvery:  v.ms("remote.manifest.interval.ms"),
 		TierDeleteDelay:    v.ms("remote.object.delete.delay.ms"),
 		BackupCredentials:  v.bool("remote.backup.credentials.enable"),
-		TierRecoveryWindow: v.ms("remote.recovery.window.ms"),
+		TierRecoveryWindow: v.ms(RecoveryWindowKey),
 	}
 	return b
 }

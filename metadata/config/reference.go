@@ -105,6 +105,8 @@ func updateModeLabel(k Key) string {
 	switch {
 	case k.NextStart:
 		return "stored for the next start"
+	case isClusterOnlyKey(k.Name):
+		return "all brokers"
 	case k.Dynamic == ClusterWide:
 		return "one broker or all"
 	case k.Name == CordonKey:

@@ -80,6 +80,9 @@ func (c *Controller) nextLeaderEpochRecords(t *image.Topic) []command.Record {
 // raiseLevelForTopics raises the metadata level if any record creates a mirror topic, or sets deletion.protection or write.path=bucket.
 // If some nodes do not support that level, it returns an error that lists them.
 func (c *Controller) raiseLevelForTopics(records []command.Record) error {
+	if slices.ContainsFunc(records, setsRecoveryWindow) {
+		return c.requireMetadataLevel(image.UpkeepLevel, c.recoveryWindowUnsupportedReason())
+	}
 	if slices.ContainsFunc(records, setsProtectionKey) {
 		return c.requireMetadataLevel(image.ProtectionLevel, c.img.ProtectionUnsupportedReason())
 	}

@@ -294,6 +294,9 @@ func (c *Controller) alterBroker(a request.AlterConfig, batch *configBatch) ([]c
 	if command.Size(rec) > command.RecordsMaxBytes {
 		return nil, request.Refuse(request.ErrInvalidConfig, "The changes are too large together.")
 	}
+	if why := c.recoveryWindowUnsupportedReason(); why != "" && setsRecoveryWindow(rec) {
+		return nil, request.Refuse(request.ErrInvalidConfig, "%s", why)
+	}
 	batch.brokers[id] = after
 	records := []command.Record{rec}
 	if changesKey(rec, minISRKey) {

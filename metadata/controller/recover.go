@@ -83,7 +83,7 @@ func (c *Controller) recoverTopic(t request.RecoveredTopic, load *replicaLoad, n
 // checkRecoveryWindow returns an error if the topic was deleted before the recovery window, since its objects may be gone.
 func (c *Controller) checkRecoveryWindow(id cluster.TopicID) error {
 	d, deleted, err := c.cfg.Catalog.Deleted(id)
-	if deleted && c.wall.Sub(time.UnixMilli(d.DeletedMs)) >= c.cfg.Broker.TierRecoveryWindow {
+	if deleted && c.wall.Sub(time.UnixMilli(d.DeletedMs)) >= c.recoveryWindow() {
 		return request.Refuse(request.ErrInvalidRequest, "Topic %s was deleted longer ago than remote.recovery.window.ms.", d.Name)
 	}
 	return err

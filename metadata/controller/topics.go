@@ -244,7 +244,7 @@ func (c *Controller) deleteTopics(r request.DeleteTopics) (request.Result, error
 		}
 	}
 	if len(deleted) > 0 {
-		records = append(c.img.DeletedTopicRecords(deleted, c.wall.UnixMilli(), c.cfg.Broker.TierRecoveryWindow.Milliseconds()), records...)
+		records = append(c.img.DeletedTopicRecords(deleted, c.wall.UnixMilli(), c.recoveryWindow().Milliseconds()), records...)
 	}
 	if err := c.propose(records); err != nil {
 		return nil, err

@@ -5,6 +5,8 @@ import (
 
 	"strandline/broker/groupcoord"
 	"strandline/broker/partition"
+	"strandline/internal/cluster"
+	"strandline/metadata/request"
 	"strandline/tiering/backup"
 )
 
@@ -32,4 +34,9 @@ func (n *Node) startBackup(context.Context) error {
 		return nil
 	})
 	return nil
+}
+
+// saveBeforeDeletion looks up the flusher for each request, because the API handler is created first.
+func (n *Node) saveBeforeDeletion(ctx context.Context, topics []request.TopicRef) map[cluster.TopicID]string {
+	return n.flushes.SaveBeforeDeletion(ctx, topics)
 }

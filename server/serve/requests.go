@@ -42,6 +42,7 @@ func (n *Node) serve(context.Context) error {
 		AskLeader: n.forwardToLeader, Forwarder: n.forwarder, ShareGroups: n.groups, Queues: n.queues, Authorizer: n.authorizer, Audit: n.audit, LogLevel: n.cfg.LogLevel, Traffic: n.traffic,
 		Broker: n.cfg.Broker, BrokerEpoch: func() cluster.BrokerEpoch { return n.lifecycle.Epoch() }, Leadership: leads, Transactions: n.transactions, Verifier: n.router,
 		RefuseAutoCreation: n.refuseAutoCreation,
+		SaveBeforeDeletion: n.saveBeforeDeletion,
 		RemoteFetchLimit:   &n.tierLimits.fetch, LimitHit: n.metrics.LimitHit, Conversions: api.NewRecordConversionCounts(n.registry), Logger: n.cfg.Logger,
 	})
 	peer.Handle(n.mesh, api.ForwardRPCMethod, peer.InterBroker, func(ctx context.Context, _ peer.Identity, f api.ForwardedRequest) ([]byte, error) {

@@ -30,6 +30,7 @@ func (n *Node) startArchive(context.Context) error {
 	n.sweeper = sweep.New(sweep.Config{
 		Store: n.store, Ownership: n.ownership, Submitter: n.meta, Catalog: n.Catalog(),
 		Replica: replicaLookupAs(n, func(p *partition.Partition) sweep.Replica { return p }), Due: n.newReplicaWorkQueue,
+		Image: n.meta.Image,
 		Topic: n.topic, Subscribe: n.meta.Subscribe, ClusterID: n.meta.ClusterID(),
 		Responsible: n.location.SweepsDeletedTopics, Clustered: n.clustered, Confirm: n.location.ConfirmSweep,
 		Interval: b.TierTaskEvery, ManifestInterval: b.TierManifestEvery, DeleteDelay: b.TierDeleteDelay,

@@ -48,6 +48,7 @@ func (r *Reporter) Cluster(ctx context.Context, q Query) (report.Cluster, error)
 		}
 	}
 	peer.AskAll(slices.All(c.Nodes), func(i int, node report.Node) { r.probeNode(ctx, q, &c.Nodes[i], offline[node.ID]) })
+	noteShorterWindows(c.Nodes)
 	return c, nil
 }
 
@@ -181,6 +182,7 @@ func (r *Reporter) probeNode(ctx context.Context, q Query, node *report.Node, of
 	node.BadObjects = answer.BadObjects
 	node.AttachedWaiting = answer.AttachedWaiting
 	node.Unopened = answer.Unopened
+	node.RecoveryWindowMs = answer.RecoveryWindowMs
 	note := func(code finding.Code, text string) { node.Findings = append(node.Findings, findingsOf(code, text)...) }
 	if node.VoteLost = node.Voter && node.Answers && answer.Directory != node.Directory; node.VoteLost {
 		note("cannot-vote", "it cannot vote yet: its disk is new or not open")
@@ -251,6 +253,7 @@ func adminURLWithAdvertisedHost(admin, advertisedAddress string) string {
 // answerProbe reports this node's health, and the log ends of its replicas of the requested partitions.
 func (r *Reporter) answerProbe(ctx context.Context, probe report.ProbeRequest) report.ProbeResult {
 	answer := report.ProbeResult{Node: r.Self, Serving: r.Serving(), Certificates: r.Certificates.Warnings()}
+	answer.RecoveryWindowMs = r.recoveryWindowMs()
 	_, answer.Findings = r.readiness()
 	answer.Reasons = finding.Texts(answer.Findings)
 	answer.Directory, answer.Full = r.Mesh.Self().Directory.String(), []string{}

@@ -98,6 +98,8 @@ func (r *Reporter) buildResponse(ctx context.Context, caller authorizer.Rights, 
 		response.Status, response.Error = http.StatusServiceUnavailable, err.Error()
 	case errors.Is(err, ErrNoTopic):
 		response.Status, response.Error = http.StatusNotFound, err.Error()
+	case errors.Is(err, errDenied):
+		response.Status, response.Error = http.StatusForbidden, err.Error()
 	case errors.Is(err, errBadQuery):
 		response.Status, response.Error = http.StatusBadRequest, err.Error()
 	case err != nil:

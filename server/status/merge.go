@@ -31,6 +31,7 @@ func (r *Reporter) Tier(ctx context.Context, q Query) (report.Tier, error) {
 		return own, nil
 	}
 	status := mergeObjectStoreStatus(answers)
+	r.compareWindows(ctx, q.img, answers, &status.Store)
 	r.addCost(&status, q.img, answers)
 	q.addCrossZoneTraffic(&status, answers)
 	status.Unanswered, status.Deleting = unanswered, r.deletedTopics()

@@ -97,6 +97,7 @@ type BrokerParts struct {
 	Follower                     *attach.Follower // nil without remote.attach.url
 	Archiver                     *archive.Archiver
 	Backup                       *backup.Writer
+	Flusher                      *backup.Flusher
 	Sweeper                      *sweep.Sweeper
 	Verifier                     *verify.Service
 	Compactor                    *tiercompaction.Compactor

@@ -36,6 +36,8 @@ var endpointRights = map[string]access.Operation{
 	report.QueuesPath:        noPermissionRequired, // the handler checks Describe on each group
 	report.TraitsPath:        noPermissionRequired, // the handler checks Describe on each topic
 	report.RecordCountsPath:  noPermissionRequired, // the same
+	report.UndoPath:          noPermissionRequired, // only Describe on the topic
+	report.PrepareTrimPath:   noPermissionRequired, // the handler checks Delete on the topic
 
 	report.MovesPath:         access.Describe, // the same permission as ListPartitionReassignments
 	report.RebalancePlanPath: access.Describe,
@@ -51,6 +53,8 @@ var kafkaOnlyEndpoints = map[string]responseBuilder{
 	report.QueuesPath:        jsonBuilder((*Reporter).describeShareGroups),
 	report.TraitsPath:        jsonBuilder((*Reporter).traits),
 	report.RecordCountsPath:  jsonBuilder((*Reporter).recordCounts),
+	report.UndoPath:          jsonBuilder((*Reporter).undo),
+	report.PrepareTrimPath:   jsonBuilder((*Reporter).prepareTrim),
 	report.ExplainPath:       jsonBuilder((*Reporter).explainAccess),
 	report.MissingRightsPath: jsonBuilder((*Reporter).missingRights),
 	verify.Path:              jsonBuilder((*Reporter).verifyStore),

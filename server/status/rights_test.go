@@ -23,11 +23,15 @@ func TestStatusRequestsNeedTheirRights(t *testing.T) {
 		k.mayDescribe(nil)
 		for path := range endpointRights {
 			open := path == report.WhoamiPath || path == report.QueuesPath || path == report.TraitsPath || path == report.RecordCountsPath
+			open = open || path == report.UndoPath || path == report.PrepareTrimPath
 			assert.Equal(k, open, k.get(path).Status != http.StatusForbidden, path)
 		}
 		k.mayDescribe(map[access.ResourceType]string{access.Cluster: access.ClusterName, access.Topic: "shop"})
 		require.Equal(k, http.StatusForbidden, k.get(report.ClientsPath).Status)
 		require.Empty(k, fetch[report.Topic](k, report.TopicPath+"?topic=shop").Retention, "settings need DescribeConfigs")
+		require.Equal(k, "remote.recovery.window.ms is 0", fetch[report.Undo](k, report.UndoPath+"?topic=shop").Obstacle)
+		require.Equal(k, http.StatusForbidden, k.get(report.UndoPath+"?topic=payroll").Status)
+		require.Contains(k, k.get(report.PrepareTrimPath+"?topic=shop&starts={}&timeoutMs=1").Error, "needs Delete")
 		hidden := k.get(report.TopicPath + "?topic=payroll")
 		require.Equal(k, http.StatusForbidden, hidden.Status)
 		require.Equal(k, hidden, k.get(report.TopicPath+"?topic=absent"), "the answer does not tell whether a topic exists")

@@ -88,9 +88,7 @@ func (r *Reporter) localTierStatus(topic cluster.TopicID) report.Tier {
 func (r *Reporter) describeStore(store archive.StoreStatus) report.Store {
 	described := report.Store{OK: store.OK, URL: r.Broker.Store.URL, Attached: r.Broker.Store.Attached, LastError: store.LastError}
 	described.Checksum, described.Warnings = store.Checksum, slices.Concat(store.Warnings, r.Parts.Sweeper.Warnings(), r.growthWarnings())
-	if !described.Attached {
-		described.RecoveryWindowMs = new(r.Broker.TierRecoveryWindow.Milliseconds())
-	}
+	described.RecoveryWindowMs = r.recoveryWindowMs()
 	if warning := backup.CredentialsWarning(r.Meta.Image(), *r.Broker); warning != "" && !described.Attached {
 		described.Warnings = append(described.Warnings, warning)
 	}

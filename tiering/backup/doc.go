@@ -1,6 +1,6 @@
 // Package backup keeps in the object store what manifests lack: a snapshot of the
 // cluster's metadata, and the committed offsets of consumer groups (FORMAT.md). It also
-// enforces remote.copy.max.lag.ms, and carries out `tier flush`.
+// enforces remote.copy.max.lag.ms, carries out `tier flush`, and uploads records before their deletion.
 //
 // Owns: the objects under <location id>/backup/. May not touch: segments and manifests.
 //
@@ -21,7 +21,8 @@
 //     a broker of an older release is registered, a snapshot repeats those of the last one.
 //
 // Goroutines: one seals segments, three write objects, and one flushes for full disks;
-// Writer.Close waits for them.
+// Writer.Close waits for them. An upload before a deletion has one for each leader. It does not
+// wait for them past its deadline, because a disk may hang.
 //
 // Errors: those of the store. Damaged and newer objects give the errors of tiering/manifest.
 package backup

@@ -221,7 +221,7 @@ func (k *Writer) MetadataChanged(_ *image.Image, d *image.Delta) {
 	if d.From.Index() == 0 { // the first delta has the whole image
 		return
 	}
-	if len(d.Groups) > 0 || changesProtectedTopic(d) {
+	if len(d.Groups) > 0 || changesProtectedTopic(d) || d.From.RecoveryWindow(0) != d.To.RecoveryWindow(0) {
 		chans.Signal(k.snapshotDue)
 	}
 }

@@ -63,7 +63,7 @@ type planner struct {
 // newPlanner returns a planner with an empty plan.
 func newPlanner(v *storeScan, r Request, b config.Broker, store string) *planner {
 	p := &planner{
-		Request: r, storeScan: v, window: b.TierRecoveryWindow, generation: v.owner.Generation,
+		Request: r, storeScan: v, window: v.img.RecoveryWindow(b.TierRecoveryWindow), generation: v.owner.Generation,
 		static: v.img.WithRegisteredTopicDefaults(b.Static), defaults: mergeConfigs(v.img.BrokerConfig(cluster.NoBroker), nil),
 		plan:     Plan{Store: store, Topics: []PlanTopic{}, Lost: []Loss{}, Obstacles: []string{}, Warnings: []string{}},
 		counters: request.RaiseCounters{LeaderEpochs: map[cluster.TopicPartition]cluster.LeaderEpoch{}, NextProducerID: v.img.NextProducerID()},
@@ -84,6 +84,9 @@ func newPlan(v *storeScan, r Request, b config.Broker, store string) *planner {
 	p.recoversAll = p.inherits && len(r.Names) == 0 && !r.AbandonUnrecovered
 	p.plan.Whole = p.recoversAll
 	p.findEarlierBackups()
+	if p.inherits && len(p.earlierBackups) > 0 { // the lost cluster kept its deleted topics for its own window
+		p.window = max(p.window, config.RecoveryWindow(p.earlierBackups[0].Snapshot.BrokerConfigs, 0))
+	}
 	p.chooseTopics()
 	p.checkPartitionCounts()
 	var unrecovered savedSettings

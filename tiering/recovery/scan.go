@@ -104,7 +104,8 @@ func (s *Service) scanPartitions(ctx context.Context, j *job, v *storeScan, thor
 		v.add(p.condense())
 		return nil
 	}
-	if prefixes := v.undeletePrefixes(j.Request, s.cfg.Broker.TierRecoveryWindow); prefixes != nil {
+	window := v.img.RecoveryWindow(s.cfg.Broker.TierRecoveryWindow)
+	if prefixes := v.undeletePrefixes(j.Request, window); prefixes != nil {
 		if err := newPartitionWalk(w, read).run(ctx, prefixes); err != nil || !v.showsOutdatedMetadata() {
 			return err
 		}

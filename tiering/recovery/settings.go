@@ -191,7 +191,7 @@ func (p *planner) warnOfFeatureLevels() {
 	for _, name := range slices.Sorted(maps.Keys(saved)) {
 		if was, now := image.FeatureLevelIn(saved, name), image.FeatureLevelIn(p.img.Features(), name); was != now && name != image.VersionFeature {
 			p.plan.LeftOut.Features = append(p.plan.LeftOut.Features, name)
-			p.warn(newFinding("feature-level-differs"), "the feature %s had level %d, and has %d in this cluster; Apache Kafka's kafka-features changes it", name, was, now)
+			p.warn(newFinding("feature-level-differs"), "the feature %s had level %d, and has %d in this cluster; `strandline cluster feature set` changes it", name, was, now)
 		}
 	}
 }

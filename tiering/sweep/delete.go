@@ -96,7 +96,7 @@ func (s *Sweeper) confirmAndDelete(ctx context.Context, tp cluster.TopicPartitio
 	slices.SortFunc(segments, func(a, b catalog.Segment) int { return cmp.Compare(a.Base, b.Base) })
 	return deleteInBatches(segments, func(batch []catalog.Segment) error {
 		dead, err := s.confirmSegmentsDeletable(ctx, tp, epoch, batch)
-		if err != nil {
+		if err != nil || s.windowGrew() {
 			return err
 		}
 		return s.deleteObjects(ctx, tp, epoch, dead)
@@ -241,7 +241,7 @@ func (s *Sweeper) deletePartition(ctx context.Context, layout manifest.Layout, t
 	}
 	published := sum.LiveCount + sum.DeadCount
 	if s.cfg.Now().Sub(time.UnixMilli(topic.DeletedMs)) < s.cfg.gracePeriod() ||
-		(published > 0 && time.Since(since) < s.cfg.RecoveryWindow) || s.postponesBacklog(published) {
+		(published > 0 && time.Since(since) < s.cfg.recoveryWindow()) || s.postponesBacklog(published) {
 		return true, false, nil
 	}
 	page, err := s.readDeletedPartition(tp)
@@ -249,7 +249,7 @@ func (s *Sweeper) deletePartition(ctx context.Context, layout manifest.Layout, t
 		return true, false, err
 	}
 	segmentsRemain = len(page) == deletesPerRoundMax
-	omitted := func(catalog.Segment) bool { return time.Since(since) >= s.cfg.RecoveryWindow }
+	omitted := func(catalog.Segment) bool { return time.Since(since) >= s.cfg.recoveryWindow() }
 	var ripe []catalog.Segment
 	for _, seg := range page {
 		if s.deletable(topic.SegmentAfterDeletion(seg), omitted) {
@@ -261,9 +261,9 @@ func (s *Sweeper) deletePartition(ctx context.Context, layout manifest.Layout, t
 		}
 	}
 	err = deleteInBatches(ripe, func(batch []catalog.Segment) error {
-		if s.cfg.RecoveryWindow > 0 {
+		if s.cfg.recoveryWindow() > 0 {
 			// The topic may have been recovered just before the recovery window ended.
-			if err := s.confirmWithCluster(ctx); err != nil || !s.deletedTopicAwaitsCleanup(tp.Topic) {
+			if err := s.confirmWithCluster(ctx); err != nil || !s.deletedTopicAwaitsCleanup(tp.Topic) || s.windowGrew() {
 				segmentsRemain = true
 				return err
 			}

@@ -251,7 +251,7 @@ func (s *Sweeper) loadManifests(ctx context.Context, w manifest.Writer, tp clust
 		return &manifestState{history: &manifestHistory{}}, err
 	}
 	var storeNow time.Time
-	if s.cfg.RecoveryWindow > 0 {
+	if s.cfg.recoveryWindow() > 0 {
 		if storeNow, err = s.cfg.Ownership.StoreTime(ctx); err != nil {
 			return nil, err
 		}
@@ -330,7 +330,7 @@ func (s *Sweeper) oldestProtectedManifest(ctx context.Context, tp cluster.TopicP
 	if p != nil && p.epoch != epoch {
 		s.markManifestOutdatedLocked(tp) // other leaders may have written since
 	} else if p != nil {
-		oldest = p.history.oldestProtected(time.Now().Add(-s.cfg.RecoveryWindow))
+		oldest = p.history.oldestProtected(time.Now().Add(-s.cfg.recoveryWindow()))
 	}
 	s.mu.Unlock()
 	if !oldest.unread {
@@ -366,7 +366,7 @@ func (s *Sweeper) nextManifestExpiry(tp cluster.TopicPartition, epoch cluster.Le
 	}
 	for _, m := range p.history.manifests {
 		if oldest.version.Less(m.version) {
-			return s.cfg.Now().Add(time.Until(m.since.Add(s.cfg.RecoveryWindow)))
+			return s.cfg.Now().Add(time.Until(m.since.Add(s.cfg.recoveryWindow())))
 		}
 	}
 	return due.Never
@@ -389,7 +389,7 @@ func (s *Sweeper) deleteSupersededManifests(ctx context.Context, tp cluster.Topi
 		return err
 	}
 	return deleteInBatches(keys[:min(len(keys), deletesPerRoundMax)], func(batch []string) error {
-		if err := s.confirmLeader(ctx, tp, epoch); err != nil {
+		if err := s.confirmLeader(ctx, tp, epoch); err != nil || s.windowGrew() {
 			return err
 		}
 		err := s.cfg.Ownership.Delete(ctx, batch...)

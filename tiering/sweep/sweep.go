@@ -48,6 +48,8 @@ type Config struct {
 	Ownership *location.Ownership
 	Submitter watch.Submitter
 	Catalog   watch.Catalog
+	// Image returns the latest metadata, which may override RecoveryWindow. Nil: nothing overrides it.
+	Image func() *image.Image
 	// Topic finds a topic of the image.
 	Topic func(id cluster.TopicID) (*image.Topic, bool)
 	// Subscribe registers for metadata changes, like watch.Watch.Subscribe. If it is nil, a changed topic config is written to
@@ -89,6 +91,10 @@ func (c *Config) setDefaults() {
 	if c.ScrubInterval == 0 {
 		c.ScrubInterval = DefaultScrubInterval
 	}
+	if c.Image == nil {
+		empty := image.Empty()
+		c.Image = func() *image.Image { return empty }
+	}
 	if c.Clustered == nil {
 		c.Clustered = func() bool { return false }
 	}
@@ -104,7 +110,7 @@ func (c *Config) setDefaults() {
 }
 
 // gracePeriod returns how long an object is kept after the last reference to it is gone.
-func (c *Config) gracePeriod() time.Duration { return max(c.DeleteDelay, c.RecoveryWindow) }
+func (c *Config) gracePeriod() time.Duration { return max(c.DeleteDelay, c.recoveryWindow()) }
 
 // retryState is the backoff of a partition whose sweeping fails. Only the sweeping
 // goroutine changes it; lastErr is guarded by Sweeper.mu.
@@ -126,9 +132,10 @@ type Sweeper struct {
 	writeNow chan struct{} // triggers writing manifests without waiting for ManifestInterval
 	// The partitions that sweepOnce and writeManifests have to look at.
 	toSweep, toManifest *due.Queue
-	// Only the goroutine of sweepOnce uses scans and turn.
-	scans map[cluster.TopicPartition]backlogScan
-	turn  deletionTurn
+	// Only the goroutine of sweepOnce uses scans, turn and roundWindow.
+	scans       map[cluster.TopicPartition]backlogScan
+	turn        deletionTurn
+	roundWindow time.Duration // the recovery window when the round began
 
 	mu        sync.Mutex
 	retries   map[cluster.TopicPartition]*retryState
@@ -151,6 +158,7 @@ func New(cfg Config) *Sweeper {
 	}
 	s.toSweep, s.toManifest = cfg.Due(), cfg.Due()
 	s.scans = make(map[cluster.TopicPartition]backlogScan)
+	s.roundWindow = cfg.recoveryWindow()
 	s.writeNow = make(chan struct{}, 1)
 	s.parts.todo = make(chan abortableUploads, abortQueueCapacity)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
@@ -235,6 +243,7 @@ func (s *Sweeper) sweepOnce(ctx context.Context) {
 	if s.cfg.Ownership.RenewalFailure() != nil {
 		s.counts.failures.Add(1)
 	}
+	s.followRecoveryWindow()
 	now := s.cfg.Now()
 	s.beginDeletionTurn()
 	s.toSweep.Visit(now, func(tp cluster.TopicPartition) time.Time {

@@ -16,9 +16,10 @@ import (
 )
 
 func Command(c *client.Flags) *cobra.Command {
-	cmd := usage.AsCommandGroup(&cobra.Command{Use: "cluster", Short: "Show the cluster's state, elect leaders, move replicas and change its members"})
+	cmd := usage.AsCommandGroup(&cobra.Command{Use: "cluster", Short: "Show the cluster's state, elect leaders, move replicas and change its members and configs"})
 	c.AddTo(cmd)
 	cmd.AddCommand(newClusterStatus(c), newClusterElect(c), newRebalance(c), newDrain(c), newAddVoter(c), newRemoveVoter(c), newForgetCommand(c), newLogLevel(c))
+	cmd.AddCommand(newConfigCommand(c), newFeatureCommand(c))
 	return cmd
 }
 

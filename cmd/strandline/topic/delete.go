@@ -5,18 +5,36 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 
 	"strandline/admin/client"
 	"strandline/admin/report"
 	ops "strandline/admin/topic"
+	"strandline/admin/units"
 )
 
+const deleteHelp = `Delete a topic and its objects in the tier.
+
+With a recovery window (remote.recovery.window.ms), the brokers first upload the
+topic's newest records, and its objects stay for that long. The command says until
+when the deletion can be undone; in JSON, that is undoUntilMs. --wait then lasts as
+long as the window. If --timeout is shorter, it deletes and exits with 1 at once.`
+
 func (f *topicFlags) remove(ctx context.Context, name string) error {
-	id, err := ops.Delete(ctx, f.Flags, name, ops.DeleteOptions{Force: f.force, WillWait: f.wait})
+	deleted, err := ops.Delete(ctx, f.Flags, name, ops.DeleteOptions{Force: f.force, WillWait: f.wait})
+	if err != nil {
+		return err
+	}
 	result := map[string]any{"topic": name, "deleted": true}
+	if deleted.Undo.Possible() {
+		result["undoUntilMs"] = deleted.Undo.Until.UnixMilli()
+	}
 	var unanswered []report.UnansweredBroker
-	if err == nil && f.wait {
-		unanswered, err = f.awaitDeletion(ctx, ops.IDText(id))
+	if f.wait {
+		f.Notef("%s", deleted.Undo.Text(f.Command))
+		unanswered, err = f.awaitDeletion(ctx, ops.IDText(deleted.ID), deleted.Undo.WindowMs)
+	} else {
+		defer f.Notef("%s", deleted.Undo.Text(f.Command))
 	}
 	if err != nil {
 		return err
@@ -30,10 +48,11 @@ func (f *topicFlags) remove(ctx context.Context, name string) error {
 
 // awaitDeletion polls until the tier holds no object of a deleted topic and no broker
 // hosts it. It returns the brokers that could not be asked.
-func (f *topicFlags) awaitDeletion(ctx context.Context, id string) ([]report.UnansweredBroker, error) {
+func (f *topicFlags) awaitDeletion(ctx context.Context, id string, windowMs int64) ([]report.UnansweredBroker, error) {
 	defer f.NoteIfSlow("the topic's objects to be deleted, which starts after remote.object.delete.delay.ms and remote.recovery.window.ms")()
 	ctx, cancel := f.withWaitTimeout(ctx)
 	defer cancel()
+	announceWindow := sync.OnceValue(func() error { return f.announceWindow(windowMs) })
 	for lone := false; ; {
 		var sizes report.TopicSizes
 		var err error
@@ -49,9 +68,23 @@ func (f *topicFlags) awaitDeletion(ctx context.Context, id string) ([]report.Una
 			return sizes.Unanswered, nil
 		case err != nil && ctx.Err() == nil:
 			return nil, fmt.Errorf("the topic is deleted, but the state of its objects is unknown: %w", err)
+		case windowMs > 0 && slices.Contains(sizes.Deleting, id):
+			if err := announceWindow(); err != nil {
+				return nil, err
+			}
 		}
 		if !client.Pause(ctx, client.RetryPause) {
 			return nil, &client.ExplainedError{Err: errors.New("the topic is deleted, but its objects are not yet; the broker deletes them after remote.object.delete.delay.ms and remote.recovery.window.ms, and `strandline tier status` names any other cause")}
 		}
 	}
+}
+
+// announceWindow says how long the recovery window keeps the objects. It fails if the wait would time out before.
+func (f *topicFlags) announceWindow(windowMs int64) error {
+	kept := "the topic is deleted, but remote.recovery.window.ms keeps its objects for " + units.Millis(windowMs)
+	if !f.forever && windowMs >= f.Timeout.Milliseconds() {
+		return &client.ExplainedError{Err: fmt.Errorf("%s, which outlasts --timeout %s", kept, f.Timeout)}
+	}
+	f.Notef("%s; --wait lasts that long, and Ctrl-C ends only the wait", kept)
+	return nil
 }

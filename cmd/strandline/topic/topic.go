@@ -83,6 +83,7 @@ func Command(c *client.Flags) *cobra.Command {
 	alter.Flags().StringArrayVar(&f.delete, "delete-config", nil, "reset this `KEY` to its default; repeatable")
 	del := &cobra.Command{
 		Use: "delete NAME", Short: "Delete a topic and its objects in the tier", Args: usage.ExactArgs(1, "one topic name"),
+		Long: deleteHelp,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			f.forever = !cmd.Flags().Changed("timeout")
 			return f.remove(cmd.Context(), args[0])
@@ -91,7 +92,7 @@ func Command(c *client.Flags) *cobra.Command {
 	del.Flags().BoolVar(&f.wait, "wait", false, "wait until the topic's objects are deleted too; only an explicit --timeout limits the wait")
 	alter.Flags().BoolVar(&f.force, "force", false, "add partitions even to "+cluster.TransactionsTopic)
 	del.Flags().BoolVar(&f.force, "force", false, "delete even "+cluster.TransactionsTopic)
-	cmd.AddCommand(create, list, describe, alter, newTrimCommand(c), newRestoreCommand(c), del)
+	cmd.AddCommand(create, list, describe, alter, newReassignCommand(c), newTrimCommand(c), newRestoreCommand(c), del)
 	return cmd
 }
 

@@ -27,6 +27,9 @@ command refuses an offset past the end of a log, a cut inside an open transactio
 and a topic with cleanup.policy=compact. An offset at or below the log start
 deletes nothing. Records that arrive during the command stay.
 
+With a recovery window (remote.recovery.window.ms), the brokers first upload the
+records. The command says until when the trim can be undone.
+
 If some partitions fail, the command names them and exits with 1. -o json prints
 one object for each partition.`
 
@@ -66,6 +69,9 @@ func newTrimCommand(c *client.Flags) *cobra.Command {
 func printTrim(c *client.Flags, p ops.TrimPlan, executed bool) error {
 	if len(p.Cuts) == 0 {
 		return nil
+	}
+	if p.Offsets() > 0 {
+		defer c.Notef("%s", p.Undo.Text(c.Command))
 	}
 	for _, warning := range slices.Backward(p.Warnings) {
 		defer c.Notef("warning: %s", warning)

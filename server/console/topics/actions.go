@@ -27,6 +27,7 @@ type actionForm struct {
 	heading
 	Command string
 	Losses  []string // the data that the action would discard
+	Undo    string   // a sentence on whether and how a deletion can be undone
 	Done    bool
 	Err     error
 }
@@ -41,6 +42,11 @@ func (a *actionForm) run(r *http.Request, act func() error) {
 		a.Err = act()
 		a.Done = a.Err == nil
 	}
+}
+
+func (a *actionForm) showUndo(r *http.Request, undo topic.Undo) {
+	text := undo.Text(visit.FromRequest(r).Command)
+	a.Undo = strings.ToUpper(text[:1]) + text[1:] + "."
 }
 
 func actionClient(r *http.Request) *client.Flags {
@@ -129,8 +135,14 @@ func serveDelete(w http.ResponseWriter, r *http.Request, h heading) {
 		a.Losses = append(a.Losses, "Without this topic, "+loss+".")
 	}
 	a.run(r, func() error {
-		_, err := topic.Delete(r.Context(), actionClient(r), h.Name, topic.DeleteOptions{})
+		deleted, err := topic.Delete(r.Context(), actionClient(r), h.Name, topic.DeleteOptions{})
+		a.showUndo(r, deleted.Undo)
 		return err
 	})
+	if !a.Done {
+		undo, err := topic.PreviewDelete(r.Context(), actionClient(r), h.Name)
+		a.showUndo(r, undo)
+		a.Err = cmp.Or(a.Err, err)
+	}
 	render(w, r, "delete.html", "Delete "+h.Name, a.Err, a)
 }

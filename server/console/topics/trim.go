@@ -86,5 +86,8 @@ func serveTrim(w http.ResponseWriter, r *http.Request, h heading) {
 		v.Carried = string(carried)
 		v.Err = cmp.Or(err, unfit)
 	}
+	if v.Plan.Offsets() > 0 {
+		v.showUndo(r, v.Plan.Undo)
+	}
 	render(w, r, "trim.html", "Trim "+h.Name, v.Err, v)
 }

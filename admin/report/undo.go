@@ -1,0 +1,20 @@
+package report
+
+// Paths whose response is an Undo for ?topic=NAME. They need no right on the cluster, and only Kafka listeners serve
+// them.
+const (
+	UndoPath = "/topics/undo"
+	// PrepareTrimPath first uploads the records that a trim will delete, and needs Delete on the topic. The parameter
+	// starts is a JSON object with each partition's new log start offset, and timeoutMs is the caller's timeout.
+	PrepareTrimPath = "/topics/prepare-trim"
+)
+
+// Undo says whether a deletion in a topic can be undone.
+type Undo struct {
+	// WindowMs is the shortest recovery window among the nodes that answered.
+	WindowMs int64 `json:"windowMs"`
+	// Obstacle says why the deletion cannot be undone. It is empty if it can.
+	Obstacle string `json:"obstacle,omitempty"`
+	// Unsaved names the records that were not uploaded in time.
+	Unsaved string `json:"unsaved,omitempty"`
+}

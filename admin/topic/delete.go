@@ -1,0 +1,61 @@
+package topic
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/admin/client"
+	"strandline/broker/api"
+)
+
+// DeleteOptions changes the checks that precede a deletion.
+type DeleteOptions struct {
+	Force    bool // delete even the transaction log
+	WillWait bool // the caller will wait until the topic's objects are deleted
+}
+
+// Deleted describes a deleted topic.
+type Deleted struct {
+	ID   kadm.TopicID
+	Undo Undo
+}
+
+// Delete deletes a topic. It does not wait for the objects in the tier.
+func Delete(ctx context.Context, c *client.Flags, name string, opts DeleteOptions) (deleted Deleted, err error) {
+	if err := guardInternalTopic(c, name, opts.Force); err != nil {
+		return deleted, err
+	}
+	if opts.WillWait { // check that the wait is possible before deleting anything
+		if _, err := Status(ctx, c, name); err != nil {
+			return deleted, err
+		}
+	}
+	err = c.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {
+		began := time.Now()
+		deleted.Undo = undoOfDelete(ctx, conn, name).startingAt(began)
+		req := kmsg.NewPtrDeleteTopicsRequest()
+		req.TimeoutMillis = max(1, c.TimeoutMillis()-int32(time.Since(began).Milliseconds()))
+		req.TopicNames = []string{name}
+		req.Topics = []kmsg.DeleteTopicsRequestTopic{{Topic: &name}}
+		if deleted.Undo.Possible() {
+			req.UnknownTags.Set(api.ExtensionTag, []byte{1}) // asks for the records that were not uploaded
+		}
+		resp, err := req.RequestWith(ctx, conn)
+		if err != nil {
+			return err
+		}
+		if len(resp.Topics) != 1 {
+			return client.ErrNoAnswer
+		}
+		t := &resp.Topics[0]
+		deleted.ID = t.TopicID
+		deleted.Undo.Unsaved = string(api.ExtensionTagOf(&t.UnknownTags))
+		return ErrorWithBrokerMessage(name, kerr.ErrorForCode(t.ErrorCode), *cmp.Or(t.ErrorMessage, new(string)))
+	})
+	return deleted, err
+}

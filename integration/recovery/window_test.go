@@ -1,0 +1,91 @@
+package recovery
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/integration/kit"
+)
+
+const windowKey = "remote.recovery.window.ms"
+
+// notes runs a command that must succeed, and returns its standard error.
+func (s *site) notes(args ...string) string {
+	s.t.Helper()
+	_, stderr, code := s.try(args...)
+	require.Zero(s.t, code, "%v: %s", args, stderr)
+	return stderr
+}
+
+// createUnuploaded creates a topic with three partitions, whose two records each stay in the active segments.
+func (s *site) createUnuploaded(name string, configs ...string) {
+	s.create(name, 3, append(configs, "internal.segment.bytes=1048576", "segment.ms=3600000")...)
+	s.fill(name, 3, 2, name)
+}
+
+// awaitSettings waits until `cluster config list` shows these lines of value, source and nodes for a key.
+func (s *site) awaitSettings(key string, want ...string) {
+	s.t.Helper()
+	kit.Eventually(s.t, kit.ClusterTimeout, fmt.Sprint(key, " is ", want), func() bool {
+		var got []string
+		for line := range strings.Lines(s.run("cluster", "config", "list", key)) {
+			got = append(got, strings.Join(strings.Fields(line)[1:], " "))
+		}
+		return slices.Equal(want, got[1:])
+	})
+}
+
+func TestDeletionsUploadFirstUnderAWindowSetAtRunTime(t *testing.T) {
+	t.Parallel()
+	dir, store := folderStore(t)
+	s := &site{Cluster: kit.NewCluster(t, 3, shortIntervals(store)), t: t}
+	s.Node(1).Set(windowKey, "1000")
+	s.Node(2).Set(windowKey, "1000")
+	s.Start()
+	s.createUnuploaded("trimmed")
+	s.awaitSettings(windowKey, "1000 file 1,2", "0 default 3")
+	require.Contains(t, s.run("tier", "status"), windowKey+" is 0 on node 3 and 1000 on node 1,2")
+	require.Contains(t, s.run("cluster", "status"), "its "+windowKey+" is 0")
+	trim := []string{"topic", "trim", "trimmed", "--before", "end"}
+	require.Contains(t, s.notes(trim...), "cannot be undone, because "+windowKey+" is 0 on node 3")
+
+	require.Contains(t, s.notes("cluster", "config", "set", windowKey+"=3600000"), "delays erasure")
+	s.awaitSettings(windowKey, "3600000 cluster 1,2,3")
+	require.NotContains(t, s.run("tier", "status")+s.run("cluster", "status"), windowKey)
+	require.Contains(t, s.notes(trim...), "can be undone for ")
+	require.Empty(t, filesIn(t, dir, ".seg"), "a preview uploads nothing")
+	require.Contains(t, s.notes(append(trim, "--execute")...), "can be undone until 20")
+	require.Len(t, filesIn(t, dir, ".seg"), 3)
+
+	s.createUnuploaded("deleted")
+	want := s.records("deleted")
+	_, err := s.admin().DeleteTopic(t.Context(), "deleted")
+	require.NoError(t, err)
+	s.recover("--topic", "deleted", "--execute")
+	s.run("tier", "resume")
+	require.Equal(t, want, s.records("deleted"))
+	s.refused("outlasts --timeout", "topic", "delete", "deleted", "--wait")
+
+	s.create("local", 1, "remote.storage.enable=false")
+	require.Contains(t, s.notes("topic", "delete", "local"), "cannot be undone, because the topic is not tiered")
+
+	s.flush("trimmed")
+	s.KillAll()
+	s = startSite(t, 1, store)
+	s.recover("--topic", "deleted", "--execute")
+	require.Equal(t, want, s.records("deleted"), "the lost cluster's window counts")
+}
+
+func TestADeletionNamesWhatItCouldNotUpload(t *testing.T) {
+	t.Parallel()
+	_, store := folderStore(t)
+	store[windowKey] = "3600000"
+	s := startSite(t, 1, store)
+	s.createUnuploaded("t", "remote.log.copy.disable=true", "local.retention.bytes=-2")
+	require.Contains(t, s.notes("topic", "delete", "t"), "cannot return: offsets 0 to 1 of partition 0, offsets 0 to 1")
+	require.Regexp(t, "cannot return.*offsets 0 to 1.*remote.log.copy.disable", s.Node(1).Log())
+}

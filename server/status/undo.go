@@ -1,0 +1,53 @@
+package status
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"strconv"
+	"time"
+
+	"strandline/admin/report"
+	"strandline/internal/cluster"
+	"strandline/metadata/access"
+	"strandline/metadata/config"
+)
+
+// undo says whether a deletion in the query's topic could be undone.
+func (r *Reporter) undo(ctx context.Context, q Query) (undo report.Undo, _ error) {
+	switch {
+	case q.topic == nil:
+		return undo, fmt.Errorf("%w in the request; add ?topic=NAME", ErrNoTopic)
+	case r.Broker.Store.Attached:
+		return report.Undo{Obstacle: "this cluster only reads its store; the source's records stay there"}, nil
+	case !q.topic.Tiered:
+		return report.Undo{WindowMs: *r.recoveryWindowMs(), Obstacle: "the topic is not tiered"}, nil
+	}
+	windows := r.askWindows(ctx, q.img, q.img.Nodes())
+	undo.WindowMs, _ = windows.bounds()
+	if undo.WindowMs == 0 {
+		undo.Obstacle = cmp.Or(windows.difference(), config.RecoveryWindowKey+" is 0")
+	}
+	return undo, nil
+}
+
+// prepareTrim uploads the records that a trim is about to delete. It is no admin action, because those need Alter on
+// the cluster, which a trim does not.
+func (r *Reporter) prepareTrim(ctx context.Context, q Query) (undo report.Undo, _ error) {
+	params := q.url.Query()
+	var starts map[int32]cluster.Offset
+	timeoutMs, err := strconv.ParseUint(params.Get("timeoutMs"), 10, 31)
+	if err != nil || q.topic == nil || json.Unmarshal([]byte(params.Get("starts")), &starts) != nil {
+		return undo, fmt.Errorf("%w: want topic, starts and timeoutMs", errBadQuery)
+	}
+	if !q.caller.May(access.Delete, access.Topic, q.topic.Name) {
+		return undo, fmt.Errorf("%w: %s needs Delete on the topic", errDenied, q.caller.Principal)
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Duration(timeoutMs)*time.Millisecond)
+	defer cancel()
+	unsaved := r.Parts.Flusher.SaveBeforeTrim(ctx, q.topic, starts)
+	undo, err = r.undo(ctx, q)
+	undo.Unsaved = unsaved
+	return undo, err
+}

@@ -1,0 +1,215 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"strandline/internal/backoff"
+	"strandline/internal/chans"
+	"strandline/internal/cluster"
+	"strandline/metadata/config"
+	"strandline/metadata/image"
+	"strandline/metadata/request"
+)
+
+const (
+	// deletionWaitMax bounds how long a deletion waits for uploads.
+	deletionWaitMax = 10 * time.Second
+	// deletionWaitOnFailure ends that wait once a leader has reported only failures and obstacles for so long.
+	deletionWaitOnFailure = 3 * time.Second
+	deletionPollMin       = 10 * time.Millisecond
+	deletionPollMax       = 200 * time.Millisecond
+	// lossesInSummaryMax is how many partitions a client is told of. The log names all.
+	lossesInSummaryMax = 5
+)
+
+// SaveBeforeDeletion uploads the records of topics that are about to be deleted, if there is a recovery window. It
+// takes at most half the time that ctx has left. It logs what it could not save, and returns a summary for each topic
+// with such records.
+func (f *Flusher) SaveBeforeDeletion(ctx context.Context, topics []request.TopicRef) map[cluster.TopicID]string {
+	if !f.hasRecoveryWindow() {
+		return nil
+	}
+	ctx, cancel := withDeletionDeadline(ctx)
+	defer cancel()
+	_ = f.CatchUp(ctx) // a protection may just have been lifted; after a failure, the local metadata must do
+	img := f.Writer.cfg.Image()
+	var items []FlushItem
+	for _, ref := range topics {
+		t, ok := img.Topic(ref.Name)
+		if ref.Name == "" {
+			t, ok = img.TopicByID(ref.ID)
+		}
+		if !ok || !savesBeforeDeletion(t) || t.Hold != cluster.NoHold { // the controller keeps a held topic
+			continue
+		}
+		for i := range t.Partitions {
+			items = append(items, FlushItem{Partition: cluster.TopicPartition{Topic: t.ID, Partition: int32(i)}})
+		}
+	}
+	unsaved := f.awaitUploads(ctx, img, items)
+	if len(unsaved) == 0 { // producers may have written during the wait
+		unsaved = f.awaitUploads(ctx, img, items)
+	}
+	return f.reportUnsaved(img, unsaved)
+}
+
+// SaveBeforeTrim is SaveBeforeDeletion for the records below the new log start offsets of some of t's partitions.
+func (f *Flusher) SaveBeforeTrim(ctx context.Context, t *image.Topic, starts map[int32]cluster.Offset) string {
+	if !f.hasRecoveryWindow() || !savesBeforeDeletion(t) {
+		return ""
+	}
+	ctx, cancel := withDeletionDeadline(ctx)
+	defer cancel()
+	var items []FlushItem
+	for i := range int32(len(t.Partitions)) {
+		if start := starts[i]; start > 0 {
+			tp := cluster.TopicPartition{Topic: t.ID, Partition: i}
+			items = append(items, FlushItem{Partition: tp, Sealed: true, End: start})
+		}
+	}
+	img := f.Writer.cfg.Image()
+	return f.reportUnsaved(img, f.awaitUploads(ctx, img, items))[t.ID]
+}
+
+func (f *Flusher) hasRecoveryWindow() bool {
+	cfg := &f.Writer.cfg
+	return !cfg.Broker.Store.Attached && cfg.Image().RecoveryWindow(cfg.Broker.TierRecoveryWindow) > 0
+}
+
+// savesBeforeDeletion leaves out the topics that have no tier, or whose deletion will be refused.
+func savesBeforeDeletion(t *image.Topic) bool { return t.Tiered && !t.Internal && !t.Protected() }
+
+// withDeletionDeadline leaves at least half of a request's time for the deletion itself.
+func withDeletionDeadline(ctx context.Context) (context.Context, context.CancelFunc) {
+	wait := deletionWaitMax
+	if deadline, ok := ctx.Deadline(); ok {
+		wait = min(wait, time.Until(deadline)/2)
+	}
+	return context.WithTimeout(ctx, wait)
+}
+
+// awaitUploads flushes partitions until ctx ends, and returns those that are not done.
+func (f *Flusher) awaitUploads(ctx context.Context, img *image.Image, items []FlushItem) []FlushItem {
+	shares := map[cluster.BrokerID][]FlushItem{}
+	for _, it := range items {
+		_, leader := it.locate(img, "")
+		shares[leader] = append(shares[leader], it)
+	}
+	return awaitShares(ctx, shares, f.advanceBeforeDeletion)
+}
+
+// advanceBeforeDeletion takes each item one step further, and marks those for which waiting cannot help.
+func (f *Flusher) advanceBeforeDeletion(ctx context.Context, open []FlushItem) []FlushItem {
+	img := f.Writer.cfg.Image()
+	after := f.advanceFlushOnBrokers(ctx, img, open)
+	for i := range after {
+		it := &after[i]
+		t, exists := img.TopicByID(it.Partition.Topic)
+		if !exists { // another request has deleted it, and has reported what is lost
+			it.Done = true
+		} else if !it.Done && it.Why == "" {
+			it.Why = uploadsDisabledReason(config.EffectiveTopic(f.Writer.configLayers(img, t)))
+		}
+	}
+	return after
+}
+
+// flushStep returns the items one step further, in a new slice.
+type flushStep func(context.Context, []FlushItem) []FlushItem
+
+// awaitShares advances each leader's items on their own, so that a silent leader holds up no other. It returns the
+// unfinished items when ctx ends, even if a step hangs.
+func awaitShares(ctx context.Context, shares map[cluster.BrokerID][]FlushItem, step flushStep) (unsaved []FlushItem) {
+	var all []*leaderShare
+	for _, items := range shares {
+		share := &leaderShare{open: items, ended: make(chan struct{})}
+		all = append(all, share)
+		go share.run(ctx, step)
+	}
+	for _, share := range all {
+		select {
+		case <-share.ended:
+		case <-ctx.Done():
+		}
+		unsaved = append(unsaved, share.unfinished()...)
+	}
+	slices.SortFunc(unsaved, func(a, b FlushItem) int {
+		return cmp.Compare(a.Partition.Partition, b.Partition.Partition)
+	})
+	return unsaved
+}
+
+// leaderShare is the partitions that one broker led when the wait began.
+type leaderShare struct {
+	ended chan struct{}
+
+	mu   sync.Mutex
+	open []FlushItem
+}
+
+func (s *leaderShare) unfinished() []FlushItem {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.open
+}
+
+func (s *leaderShare) run(ctx context.Context, step flushStep) {
+	defer close(s.ended)
+	lastAdvancing := time.Now()
+	for round := 0; ; round++ {
+		open := slices.DeleteFunc(step(ctx, s.unfinished()), func(it FlushItem) bool { return it.Done })
+		s.mu.Lock()
+		s.open = open
+		s.mu.Unlock()
+		if slices.ContainsFunc(open, func(it FlushItem) bool { return it.Why == "" }) {
+			lastAdvancing = time.Now()
+		}
+		if len(open) == 0 || time.Since(lastAdvancing) >= deletionWaitOnFailure {
+			return
+		}
+		if !chans.Sleep(ctx, backoff.Pause(round, deletionPollMin, deletionPollMax)) {
+			return
+		}
+	}
+}
+
+// reportUnsaved logs each unsaved partition, and sums them up by topic. The summaries leave out the causes, because
+// the store's errors are not for every client that may delete.
+func (f *Flusher) reportUnsaved(img *image.Image, unsaved []FlushItem) map[cluster.TopicID]string {
+	losses := map[cluster.TopicID][]string{}
+	for _, it := range unsaved {
+		where, _ := it.locate(img, "")
+		sum, _ := f.Writer.cfg.Catalog.Summary(it.Partition)
+		records := it.unsavedText(max(sum.RemoteEnd, sum.LogStart))
+		f.Writer.cfg.Logger.Warn("a deletion waits no longer; records that are not uploaded cannot return",
+			"topic", where.Topic, "partition", where.Partition, "records", records,
+			"reason", cmp.Or(it.Why, "the upload did not finish in time"))
+		id := it.Partition.Topic
+		losses[id] = append(losses[id], fmt.Sprintf("%s of partition %d", records, where.Partition))
+	}
+	summaries := map[cluster.TopicID]string{}
+	for id, list := range losses {
+		if more := len(list) - lossesInSummaryMax; more > 0 {
+			list = append(list[:lossesInSummaryMax], fmt.Sprintf("and records of %d more", more))
+		}
+		summaries[id] = strings.Join(list, ", ")
+	}
+	return summaries
+}
+
+// unsavedText names the records that an unfinished item lacks, if the uploaded ones end at the given offset.
+func (it FlushItem) unsavedText(uploaded cluster.Offset) string {
+	switch {
+	case !it.Sealed: // no leader has said where the log ends
+		return fmt.Sprintf("any offsets from %d on", uploaded)
+	case uploaded < it.End:
+		return fmt.Sprintf("offsets %d to %d", uploaded, it.End-1)
+	}
+	return fmt.Sprintf("perhaps some offsets below %d", it.End) // a manifest is missing, or an object is bad
+}

@@ -1,0 +1,47 @@
+package sweep_test
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/integration/kit/images"
+	"strandline/internal/cluster"
+	"strandline/metadata/command"
+	"strandline/metadata/config"
+	"strandline/metadata/request"
+	"strandline/tiering/manifest"
+)
+
+func TestAChangedWindowAppliesToWaitingObjects(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		metadata := images.New(t)
+		setWindow := func(ms string) {
+			changes := []command.ConfigChange{{Key: config.RecoveryWindowKey, Value: ms}}
+			metadata.Apply(command.ConfigsChanged{Kind: request.BrokerResource, Broker: cluster.NoBroker, Changes: changes})
+		}
+		w := newWorld(t, 1)
+		w.cfg.RecoveryWindow = 2 * time.Minute
+		w.cfg.Image = metadata.Image
+		r := w.replicas[0]
+		r.AddSegment(3, 100)
+		r.AddSegment(3, 100)
+		w.start()
+		w.pass(10 * time.Second)
+		_, err := r.AdvanceLogStart(t.Context(), r.Segments()[1].Base)
+		require.NoError(t, err)
+		w.pass(time.Minute)
+
+		setWindow("86400000")
+		w.pass(5 * time.Minute)
+		require.Len(t, w.keys(manifest.SegmentSuffix), 2)
+		require.Len(t, w.keys("manifest-"), 2)
+
+		setWindow("0")
+		w.pass(time.Minute)
+		require.Len(t, w.keys(manifest.SegmentSuffix), 1)
+		require.Len(t, w.keys("manifest-"), 1)
+	})
+}
