@@ -8,7 +8,6 @@ import (
 
 	"strandline/internal/cluster"
 	"strandline/metadata/access"
-	"strandline/metadata/image"
 )
 
 // concurrentRecordDeletionsMax limits how many partitions a DeleteRecords request processes in parallel. Their
@@ -24,7 +23,7 @@ func (h *Handler) deleteRecords(ctx context.Context, c call, req *kmsg.DeleteRec
 	var deletions sync.WaitGroup
 	var leaders requestsByLeader[kmsg.DeleteRecordsRequest, kmsg.DeleteRecordsResponseTopicPartition]
 	slots := make(chan struct{}, concurrentRecordDeletionsMax)
-	current := sync.OnceValues(func() (*image.Image, error) { return h.currentImage(ctx) })
+	catchUp := sync.OnceValue(func() error { return h.catchUpIfClustered(ctx) })
 	for i := range req.Topics {
 		asked := &req.Topics[i]
 		t := kmsg.NewDeleteRecordsResponseTopic()
@@ -51,7 +50,7 @@ func (h *Handler) deleteRecords(ctx context.Context, c call, req *kmsg.DeleteRec
 				replica, p.ErrorCode = h.replica(topic, a.Partition)
 			}
 			if p.ErrorCode == codeNone {
-				p.ErrorCode = protectionCode(current, topic.ID)
+				p.ErrorCode = h.protectionCode(catchUp, topic.ID, a.Partition)
 			}
 			if p.ErrorCode == codeNone {
 				slots <- struct{}{}

@@ -119,6 +119,9 @@ func (h *Handler) changeConfigs(ctx context.Context, from call, changes []config
 		}
 		out[at[i]] = o
 	}
+	if !validateOnly {
+		h.awaitProtection(ctx, changes, out)
+	}
 	return out
 }
 

@@ -76,6 +76,9 @@ type Config struct {
 	BrokerEpoch func() cluster.BrokerEpoch
 	// CatchUp, if set, returns once the image holds all that the controller has committed.
 	CatchUp func(ctx context.Context) error
+	// AwaitProtection, if set, waits until the topics' leaders know of their protection. It returns an error for each
+	// topic whose leaders may not.
+	AwaitProtection func(ctx context.Context, topics []string) map[string]error
 	// RefuseAutoCreation, if set, returns the reason for each topic that must not be created automatically.
 	RefuseAutoCreation func(ctx context.Context, topics []string) map[string]error
 	// SaveBeforeDeletion, if set, uploads topics within a part of ctx's time, and describes what it could not save.
@@ -137,6 +140,9 @@ func New(cfg Config) *Handler {
 	}
 	if cfg.CatchUp == nil {
 		cfg.CatchUp = func(context.Context) error { return nil }
+	}
+	if cfg.AwaitProtection == nil {
+		cfg.AwaitProtection = func(context.Context, []string) map[string]error { return nil }
 	}
 	if cfg.RefuseAutoCreation == nil {
 		cfg.RefuseAutoCreation = func(context.Context, []string) map[string]error { return nil }

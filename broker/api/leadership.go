@@ -15,6 +15,8 @@ import (
 type Leadership interface {
 	// Leads reports whether this broker can be sure that it leads a partition.
 	Leads(tp cluster.TopicPartition) bool
+	// LeadsConfirmed is like Leads, but does not rely on other replicas seeming to be down.
+	LeadsConfirmed(tp cluster.TopicPartition) bool
 	// LeaderMayBeStale reports whether a partition may have a leader that this broker does not know of.
 	LeaderMayBeStale(p *image.Partition) bool
 	// SinceLeaseExpiry returns the time since the last leadership lease granted directly by the controller expired.

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 
@@ -15,27 +16,42 @@ import (
 
 // The controller enforces deletion.protection, except for DeleteRecords, which the partition's leader serves.
 
-// currentImage returns an image with every change that was acknowledged before the call.
-func (h *Handler) currentImage(ctx context.Context) (*image.Image, error) {
-	if h.cfg.Cluster.Image().Clustered() { // a lone broker applies a change before it acknowledges it
-		if err := h.cfg.CatchUp(ctx); err != nil {
-			return nil, err
-		}
+// catchUpIfClustered returns once the image has every change that was acknowledged before the call.
+func (h *Handler) catchUpIfClustered(ctx context.Context) error {
+	if !h.cfg.Cluster.Image().Clustered() { // a lone broker applies a change before it acknowledges it
+		return nil
 	}
-	return h.cfg.Cluster.Image(), nil
+	return h.cfg.CatchUp(ctx)
 }
 
-// protectionCode returns the error code for a deletion of a topic's records, or codeNone. It deletes nothing without a current
-// image, because this broker may not have heard yet that the topic is protected.
-func protectionCode(current func() (*image.Image, error), id cluster.TopicID) int16 {
-	img, err := current()
-	if err != nil {
+// protectionCode returns the error code for a deletion of a partition's records, or codeNone. It calls catchUp unless
+// this broker must know of every acknowledged protection, because awaitProtection would have waited for it.
+func (h *Handler) protectionCode(catchUp func() error, id cluster.TopicID, partition int32) int16 {
+	tp := cluster.TopicPartition{Topic: id, Partition: partition}
+	leads := h.cfg.Leadership != nil && h.cfg.Leadership.LeadsConfirmed(tp)
+	informed := leads && h.cfg.Cluster.Image().ProtectionAwaitsLeaders()
+	if !informed && catchUp() != nil {
 		return codeRequestTimedOut
 	}
-	if t, ok := img.TopicByID(id); ok && t.Protected() {
+	if t, ok := h.cfg.Cluster.Image().TopicByID(id); ok && t.Protected() {
 		return codePolicyViolation
 	}
 	return codeNone
+}
+
+// awaitProtection waits for the leaders of the topics that the successful changes protect. It replaces the outcome of a
+// change that a leader may not know of. A repeated change waits too, since its first attempt may have timed out here.
+func (h *Handler) awaitProtection(ctx context.Context, changes []configChange, outcomes []outcome) {
+	positions := map[string]int{}
+	for i, c := range changes {
+		_, named := protectionOp(c.AlterConfig)
+		if named && !switchesProtectionOff(c.AlterConfig) && outcomes[i].code == codeNone {
+			positions[c.Name] = i
+		}
+	}
+	for topic, err := range h.cfg.AwaitProtection(ctx, slices.Collect(maps.Keys(positions))) {
+		outcomes[positions[topic]] = errorOutcome(codeRequestTimedOut, err.Error())
+	}
 }
 
 // protectionUnsupported returns the refusal of deletion.protection while a node lacks it. The controller refuses it too, but one
@@ -82,11 +98,10 @@ func switchesProtectionOff(a request.AlterConfig) bool {
 // imageBeforeLifting returns the current image if one of the changes switches deletion.protection off. It returns nil otherwise,
 // and if the controller does not answer.
 func (h *Handler) imageBeforeLifting(ctx context.Context, changes []request.AlterConfig) *image.Image {
-	if !slices.ContainsFunc(changes, switchesProtectionOff) {
+	if !slices.ContainsFunc(changes, switchesProtectionOff) || h.catchUpIfClustered(ctx) != nil {
 		return nil
 	}
-	img, _ := h.currentImage(ctx)
-	return img
+	return h.cfg.Cluster.Image()
 }
 
 // auditLifting logs a change that switches deletion.protection off, even that of an anonymous client. It logs the change of an

@@ -18,6 +18,7 @@ import (
 	"strandline/broker/api"
 	"strandline/broker/security/audit"
 	"strandline/broker/security/authorizer"
+	"strandline/internal/cluster"
 	"strandline/metadata/access"
 	"strandline/metadata/command"
 	"strandline/metadata/config"
@@ -44,13 +45,68 @@ func TestDeleteRecordsLearnsOfProtectionFirst(t *testing.T) {
 	k.apply(command.FeatureSet{Name: image.VersionFeature, Level: image.ClusterLevel})
 	k.mu.Unlock()
 	c := k.dial()
-	trim := func() int16 {
-		req := &kmsg.DeleteRecordsRequest{Topics: []kmsg.DeleteRecordsRequestTopic{{Topic: "t", Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: -1}}}}}
-		return ask[*kmsg.DeleteRecordsResponse](c, req, 2).Topics[0].Partitions[0].ErrorCode
-	}
-	require.Equal(t, kerr.RequestTimedOut.Code, trim())
+	require.Equal(t, kerr.RequestTimedOut.Code, trimCode(c))
 	reachable.Store(true)
-	require.Equal(t, kerr.PolicyViolation.Code, trim())
+	require.Equal(t, kerr.PolicyViolation.Code, trimCode(c))
+}
+
+// trimCode deletes all records of t-0, and returns the error code.
+func trimCode(c *client) int16 {
+	all := []kmsg.DeleteRecordsRequestTopicPartition{{Offset: -1}}
+	req := &kmsg.DeleteRecordsRequest{Topics: []kmsg.DeleteRecordsRequestTopic{{Topic: "t", Partitions: all}}}
+	return ask[*kmsg.DeleteRecordsResponse](c, req, 2).Topics[0].Partitions[0].ErrorCode
+}
+
+type confirmedLease struct {
+	witnessed
+	confirmed bool
+}
+
+func (l *confirmedLease) LeadsConfirmed(cluster.TopicPartition) bool { return l.confirmed }
+
+func TestDeleteRecordsWithoutAController(t *testing.T) {
+	for _, row := range []struct {
+		confirmed bool
+		otherNode cluster.FeatureLevel
+		protected string
+		want      int16
+	}{
+		{true, command.Level, "false", 0},
+		{true, command.Level, "true", kerr.PolicyViolation.Code},
+		{false, command.Level, "false", kerr.RequestTimedOut.Code},
+		{true, image.ProtectionLevel, "false", kerr.RequestTimedOut.Code},
+	} {
+		k := newKit(t, nil, func(cfg *api.Config) {
+			cfg.Leadership = &confirmedLease{confirmed: row.confirmed}
+			cfg.CatchUp = func(context.Context) error { return request.ErrNotController }
+		})
+		k.topic("t", 1)
+		c := k.dial()
+		require.Zero(t, setProtection(c, row.protected).ErrorCode)
+		k.mu.Lock()
+		k.apply(command.FeatureSet{Name: image.VersionFeature, Level: image.ProtectionLevel})
+		k.apply(command.NodeRegistered{Node: request.Node{ID: self + 1, MaxLevel: row.otherNode}})
+		k.mu.Unlock()
+		require.Equal(t, row.want, trimCode(c), "%+v", row)
+	}
+}
+
+func TestAnUnconfirmedProtectionIsNotAcknowledged(t *testing.T) {
+	k := newKit(t, nil, func(cfg *api.Config) {
+		cfg.AwaitProtection = func(_ context.Context, topics []string) map[string]error {
+			errs := map[string]error{}
+			for _, topic := range topics {
+				errs[topic] = request.ErrOutcomeUnknown
+			}
+			return errs
+		}
+	})
+	k.topic("t", 1)
+	c := k.dial()
+	for range 2 {
+		require.Equal(t, kerr.RequestTimedOut.Code, setProtection(c, "true").ErrorCode)
+	}
+	require.Zero(t, setProtection(c, "false").ErrorCode)
 }
 
 // auditLines collects the lines of an audit log.

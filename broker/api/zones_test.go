@@ -38,6 +38,7 @@ type standIn struct {
 func (s *standIn) LeaderMayBeStale(*image.Partition) bool        { return s.outdated.Load() }
 func (s *standIn) ConfirmMetadataCurrent(context.Context) bool   { return !s.unconfirmed.Load() }
 func (s *standIn) Leads(cluster.TopicPartition) bool             { return false }
+func (s *standIn) LeadsConfirmed(cluster.TopicPartition) bool    { return false }
 func (s *standIn) AwaitRole(cluster.TopicPartition) bool         { return false }
 func (s *standIn) BlockedByHungDisk(cluster.TopicPartition) bool { return false }
 func (s *standIn) SinceLeaseExpiry() time.Duration               { return 0 }

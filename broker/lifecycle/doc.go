@@ -33,5 +33,5 @@
 //     config.SilenceTimeout of its last contact with the controller. That holds under
 //     every controller, so a new one need not know what the last one granted.
 //
-// Errors: ErrNodeIDTaken, ErrNotRegistered.
+// Errors: ErrNodeIDTaken, ErrNotRegistered, and request.ErrPolicyViolation for a refused configuration.
 package lifecycle

@@ -34,6 +34,7 @@ type Metadata interface {
 // Lease is the broker's registration; see lifecycle.Lifecycle.
 type Lease interface {
 	Leads(tp cluster.TopicPartition) bool
+	LeadsConfirmed(tp cluster.TopicPartition) bool
 	LeaderMayBeStale(p *image.Partition) bool
 	SinceLeaseExpiry() time.Duration
 	Epoch() cluster.BrokerEpoch

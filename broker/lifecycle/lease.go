@@ -21,6 +21,8 @@ type lease struct {
 	until      time.Time     // never after sessionEnd
 	// noTakeoverUntil extends an expired lease: the time until which each other broker cannot have become leader.
 	noTakeoverUntil map[cluster.BrokerID]time.Time
+	// vouchedUntil is noTakeoverUntil without the extensions for brokers that only seemed to be down.
+	vouchedUntil map[cluster.BrokerID]time.Time
 }
 
 // extendedTo returns a copy of the lease that lasts at least until the given time, but not beyond its session.
@@ -50,8 +52,11 @@ func earlier(a, b time.Time) time.Time { return slices.MinFunc([]time.Time{a, b}
 func (s lease) extendedByPeerConfirmations(asked time.Time, vouching []cluster.BrokerID, down map[cluster.BrokerID]time.Time) *lease {
 	next := map[cluster.BrokerID]time.Time{}
 	maps.Copy(next, s.noTakeoverUntil)
+	vouched := map[cluster.BrokerID]time.Time{}
+	maps.Copy(vouched, s.vouchedUntil)
 	for _, id := range vouching {
 		next[id] = asked.Add(s.timeout / 2)
+		vouched[id] = next[id]
 	}
 	for id, since := range down {
 		if since.Before(s.until) || since.Before(s.noTakeoverUntil[id]) {
@@ -59,6 +64,7 @@ func (s lease) extendedByPeerConfirmations(asked time.Time, vouching []cluster.B
 		}
 	}
 	s.noTakeoverUntil = next
+	s.vouchedUntil = vouched
 	return &s
 }
 
@@ -81,7 +87,19 @@ func (s lease) lapsed(img *image.Image, self cluster.BrokerID, now time.Time) bo
 // Leads reports whether this broker leads a partition and can still be sure of it.
 // It takes no lock and does not allocate.
 func (l *Lifecycle) Leads(tp cluster.TopicPartition) bool {
-	s := l.lease.Load() // load the lease first, so that the image is at least as new
+	return l.leadsUnder(l.lease.Load(), tp)
+}
+
+// LeadsConfirmed is like Leads, but needs an answer from the controller or from every replica that could take over. A
+// replica that refuses connections may be running behind a firewall.
+func (l *Lifecycle) LeadsConfirmed(tp cluster.TopicPartition) bool {
+	s := *l.lease.Load()
+	s.noTakeoverUntil = s.vouchedUntil
+	return l.leadsUnder(&s, tp)
+}
+
+// leadsUnder loads the image after the caller has loaded the lease, so that the image is at least as new.
+func (l *Lifecycle) leadsUnder(s *lease, tp cluster.TopicPartition) bool {
 	img := l.cfg.Cluster.Image()
 	_, p, ok := img.Partition(tp)
 	return ok && p.Leader == l.cfg.Registration.Broker && s.rulesOutLeaderChange(img, p, p.Leader, time.Now())

@@ -188,3 +188,18 @@ func TestNewControllerHearsAtOnceAndMayEndTheBroker(t *testing.T) {
 		require.Equal(t, time.Second, time.Since(began))
 	})
 }
+
+func TestOnlyAnswersConfirmALease(t *testing.T) {
+	withLease(t, func(t *testing.T, c *fakeCluster, l *Lifecycle) {
+		require.True(t, l.LeadsConfirmed(replicated))
+		require.False(t, l.LeadsConfirmed(followed))
+		c.set(func() { c.down, c.vouching = request.ErrNotController, []cluster.BrokerID{2, 3} })
+		time.Sleep(2 * session)
+		require.True(t, l.LeadsConfirmed(replicated))
+		c.set(func() { c.vouching, c.dead = []cluster.BrokerID{2}, map[cluster.BrokerID]time.Time{3: time.Now()} })
+		time.Sleep(session)
+		require.True(t, l.Leads(replicated))
+		require.False(t, l.LeadsConfirmed(replicated))
+		require.True(t, l.LeadsConfirmed(unreplicated))
+	})
+}

@@ -126,6 +126,9 @@ func (m *stateMachine) handleError(err error, now time.Time) time.Duration {
 	case errors.Is(err, request.ErrStaleBrokerEpoch), errors.Is(err, request.ErrDuplicateBroker) && m.phase != Registering:
 		m.phase, m.fatal = Stopped, fmt.Errorf("%w, or it was unregistered (%w): give each node its own node.id and start this one again", ErrNodeIDTaken, err)
 		return 0
+	case m.phase == Registering && errors.Is(err, request.ErrPolicyViolation): // the broker's file must change first
+		m.phase, m.fatal = Stopped, err
+		return 0
 	case m.phase == Registering && m.registerWithin > 0 && now.Sub(m.began) >= m.registerWithin:
 		m.phase, m.fatal = Stopped, fmt.Errorf("%w within %v: %w", ErrNotRegistered, m.registerWithin, err)
 		return 0

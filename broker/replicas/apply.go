@@ -92,6 +92,9 @@ func (m *Manager) apply(w changeBatch) {
 		applied = max(applied, img.Index())
 	}
 	m.applied.Store(applied)
+	if leads {
+		m.startCompaction.Do(func() { m.workers.Go(func() { m.Compaction.run(m.ctx) }) })
+	}
 	m.wakeLeadershipWaiters()
 }
 

@@ -29,6 +29,13 @@ import (
 // compacting is a node that compacts, with the settings of the cleaner.
 func compacting(t *testing.T, fs disk.FS, ctl *controller, props map[string]string, dirs ...string) *node {
 	t.Helper()
+	n := compactingUnregistered(t, fs, ctl, props, dirs...)
+	n.activate()
+	return n
+}
+
+func compactingUnregistered(t *testing.T, fs disk.FS, ctl *controller, props map[string]string, dirs ...string) *node {
+	t.Helper()
 	if len(dirs) == 0 {
 		dirs = []string{"/data/logs"}
 	}
@@ -47,7 +54,6 @@ func compacting(t *testing.T, fs disk.FS, ctl *controller, props map[string]stri
 		CatchUp:      func(ctx context.Context) error { return n.catchUp(ctx) },
 	})
 	require.NoError(t, n.m.Start(context.Background()))
-	n.activate()
 	return n
 }
 
@@ -658,4 +664,36 @@ func TestCompactAndDelete(t *testing.T) {
 		require.Zero(t, n.m.Compaction.Stats().Failures)
 		n.stop()
 	})
+}
+
+// M1: the controller may yet refuse the defaults in the broker's file.
+func TestNothingIsDiscardedBeforeTheRegistration(t *testing.T) {
+	for key, value := range map[string]string{"log.cleanup.policy": "compact", "log.retention.ms": "1"} {
+		synctest.Test(t, func(t *testing.T) {
+			fs, ctl := disktest.NewCrash(1), newController(t)
+			n := startNode(t, fs, ctl, nil, oneDir)
+			n.activate()
+			topic := ctl.create("t", 1, map[string]string{"internal.segment.bytes": "1000"})
+			synctest.Wait()
+			for range 40 {
+				n.keys(topic, "a")
+			}
+			n.stop()
+
+			n = compactingUnregistered(t, fs, ctl, map[string]string{key: value})
+			defer n.stop()
+			size := func() (bytes int64) {
+				for _, s := range n.get(topic, 0).Status().Segments {
+					bytes += s.Bytes
+				}
+				return bytes
+			}
+			before := size()
+			rounds(2 * time.Minute)
+			require.Equal(t, before, size(), key)
+			n.activate()
+			rounds(2 * time.Minute)
+			require.Less(t, size(), before, key)
+		})
+	}
 }

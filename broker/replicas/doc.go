@@ -52,7 +52,8 @@
 // # Invariants
 //
 //   - M1 A replica leads only under an image that shows this incarnation of the
-//     broker registered and unfenced.
+//     broker registered and unfenced. Compaction starts with the first such image, and only
+//     a leader expires records. So a file that the controller refuses discards nothing.
 //
 //   - M2 A folder is removed only once it is named -delete and that name is
 //     durable; a folder that the image does not know is renamed -stray and kept.

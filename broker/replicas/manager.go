@@ -139,6 +139,8 @@ type Manager struct {
 	epoch    atomic.Int64
 	// applied is the index of the image that is fully applied.
 	applied atomic.Uint64
+	// startCompaction runs once this process is first unfenced (M1).
+	startCompaction sync.Once
 
 	ctx     context.Context
 	cancel  context.CancelFunc
@@ -253,7 +255,6 @@ func (m *Manager) Start(ctx context.Context) error {
 	m.workers.Go(m.runHousekeeping)
 	m.workers.Go(func() { m.Retention.run(m.ctx) })
 	m.workers.Go(func() { m.Retention.runSmallSegments(m.ctx) })
-	m.workers.Go(func() { m.Compaction.run(m.ctx) })
 	m.workers.Go(m.runBackfill)
 	m.workers.Go(m.runDirAssignmentReporter)
 	m.workers.Go(m.runISRChecks)

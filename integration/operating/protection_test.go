@@ -56,7 +56,7 @@ func TestDeletionProtection(t *testing.T) {
 		require.Zero(t, code, stderr)
 		return out
 	}
-	require.Regexp(t, `protected +true; set cleanup.policy, retention.bytes on the topic`, succeed("topic describe ledger"))
+	require.Regexp(t, `protected +true`, succeed("topic describe ledger"))
 	require.Regexp(t, `ledger .* protected`, succeed("topic list --long"))
 	_, page := node.Get("/console/topic/delete?name=ledger")
 	require.Contains(t, page, `id="protected"`)
@@ -81,4 +81,25 @@ func TestDeletionProtection(t *testing.T) {
 		return strings.Contains(c.Node(1).Log()+c.Node(2).Log()+c.Node(3).Log(), "topic ledger, deletion.protection=false")
 	})
 	succeed("topic delete ledger")
+}
+
+func TestABrokersFileCannotShortenAProtectedTopic(t *testing.T) {
+	t.Parallel()
+	c := kit.StartCluster(t, 1, map[string]string{"log.retention.ms": "-1", "log.initial.task.delay.ms": "0"})
+	c.CreateTopic("ledger", 1, 1, "deletion.protection=true")
+	c.Write("ledger", 0, "kept")
+	node := c.Node(1)
+	require.Zero(t, node.Stop())
+	node.Set("log.retention.ms", "1")
+	node.Spawn()
+	require.Equal(t, 2, node.Wait(kit.ClusterTimeout))
+	require.Contains(t, node.Log(), "would lose records: ledger. Start it with log.retention.ms=-1")
+
+	node.Set("log.retention.ms", "-1")
+	node.MustStart()
+	_, stderr, code := node.CLI("", "topic", "alter", "ledger", "--config", "retention.ms=-1")
+	require.Zero(t, code, stderr)
+	node.Set("log.retention.ms", "1")
+	node.Restart(false)
+	require.Equal(t, []string{"kept"}, c.Read("ledger", 0, 1))
 }

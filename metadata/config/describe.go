@@ -73,7 +73,9 @@ func DescribeTopic(l Layers) []Value {
 		}
 		set := len(v.Synonyms)
 		for _, lv := range l.levels() {
-			v.Synonyms = append(v.Synonyms, synonymsSetAtLevel(lv, k.Synonyms)...)
+			if l.inherits(k.Name) {
+				v.Synonyms = append(v.Synonyms, synonymsSetAtLevel(lv, k.Synonyms)...)
+			}
 		}
 		names := k.Synonyms
 		if len(v.Synonyms) == set && len(names) > 0 && !brokerTable.byName[names[0]].HasDefault {

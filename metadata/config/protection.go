@@ -73,6 +73,31 @@ func (r Retention) ProtectionViolation(after Retention) string {
 	return ""
 }
 
+// RetentionChange is a difference in one of RetentionKeys.
+type RetentionChange struct {
+	Key           string
+	BrokerKey     string // the broker's key for the default, in the same unit
+	Before, After string
+}
+
+// RetentionChanges lists the RetentionKeys whose effective values differ.
+func RetentionChanges(before, after Layers) (changes []RetentionChange) {
+	for _, name := range RetentionKeys {
+		k := topicTable.byName[name]
+		was, now := before.resolve(k).text, after.resolve(k).text
+		if was != now {
+			changes = append(changes, RetentionChange{Key: name, BrokerKey: k.Synonyms[0], Before: was, After: now})
+		}
+	}
+	return changes
+}
+
+// inherits reports whether broker defaults apply to a topic key. An unclean election discards records, so only a
+// protected topic's own key allows one.
+func (l Layers) inherits(key string) bool {
+	return key != "unclean.leader.election.enable" || !IsProtected(l.Topic)
+}
+
 // retentionEntryPrefix begins the entries of SharedDefaults that hold a broker's static defaults for RetentionKeys. They are not
 // config keys, since each broker applies its own values.
 const retentionEntryPrefix = "own:"

@@ -154,7 +154,7 @@ func (l Layers) resolve(k Key) resolvedValue {
 	for _, lv := range l.levels() {
 		for _, name := range k.Synonyms {
 			raw, ok := lv.values[name]
-			if !ok {
+			if !ok || !l.inherits(k.Name) {
 				continue
 			}
 			if text, v, ok := parseBrokerSynonym(name, raw); ok {

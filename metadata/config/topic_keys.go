@@ -143,7 +143,8 @@ func topicKeys() []Key {
 		defineKey("segment.ms", Long, "604800000", atLeast(1), "Age at which a segment is sealed even though it is not full.").
 			withSynonyms("log.roll.ms", "log.roll.hours"),
 		defineKey("unclean.leader.election.enable", Bool, "false", nil,
-			"Whether a replica that may lack acknowledged records can become leader when no other is left.").
+			"Whether a replica that may lack acknowledged records can become leader when no other is left. "+
+				"A topic with deletion.protection ignores the broker default.").
 			withSynonyms("unclean.leader.election.enable"),
 		defineKey(WritePathKey, String, WritePathDirect, oneOf{WritePathDirect, WritePathBucket},
 			"How records travel between zones: direct, or through the object store. bucket avoids the charges for that traffic, and adds about 0.4 s to a write.").notInKafka(),

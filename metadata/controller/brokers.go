@@ -43,7 +43,11 @@ func (c *Controller) registerBroker(r request.RegisterBroker) Output {
 			c.joining[r.Broker] = c.now
 		}
 		delete(c.sessions, r.Broker)
-		if err := c.propose([]command.Record{c.registrationRecord(r, unclean)}); err != nil {
+		records := []command.Record{c.registrationRecord(r, unclean)}
+		if !c.img.Clustered() && len(r.Defaults) > 0 {
+			records = append(records, c.img.LoneRetentionDefaultsRecords(r.Incarnation, r.Defaults)...)
+		}
+		if err := c.propose(records); err != nil {
 			return c.takeOutputWithResult(nil, err)
 		}
 		c.log.Info("broker registered", "broker", r.Broker, "incarnation", r.Incarnation.String(), "unclean", unclean)
@@ -97,7 +101,7 @@ func (c *Controller) checkRegistration(r request.RegisterBroker, old *image.Brok
 		return request.Refuse(request.ErrDuplicateBroker, "Another broker is registered with that broker id. If the broker was "+
 			"recently restarted this should self-resolve once the heartbeat manager expires the broker's session.")
 	}
-	return nil
+	return c.checkRegisteredProtection(r, old)
 }
 
 // alive reports whether the broker has sent this controller a heartbeat within the session timeout.

@@ -58,7 +58,7 @@ func (c *Controller) alterConfigs(r request.AlterConfigs) (request.Result, error
 		if !ok {
 			continue
 		}
-		if changesKey(cc, uncleanElectionConfigKey) || changesKey(cc, minISRKey) {
+		if changesKey(cc, uncleanElectionConfigKey) || changesKey(cc, minISRKey) || setsProtectionKey(cc) {
 			c.dirty = true
 		}
 		if t, ok := c.img.TopicByID(cc.Topic); ok && cc.Kind == request.TopicResource {

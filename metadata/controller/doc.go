@@ -54,6 +54,8 @@
 //   - N15 A new log start expires at most catalog.MaxExpiredPerCommand remote segments in one command.
 //     After that many, only requests that remove a few are taken until AllowStep. Each step
 //     validates the whole request first.
+//   - N16 No broker registers with a file that shortens a protected topic. A client can protect
+//     a topic only if all brokers keep the same records of it.
 //
 // Errors: *request.Error with one of that package's sentinels; ErrUnfinished.
 package controller

@@ -20,6 +20,7 @@ const namedProtectedTopicsMax = 10
 type configBatch struct {
 	// onlyProtection says that the request changes no key but deletion.protection.
 	onlyProtection bool
+	restore        bool // see request.AlterConfigs
 	topics         map[cluster.TopicID]map[string]string
 	brokers        map[cluster.BrokerID]map[string]string
 }
@@ -27,6 +28,7 @@ type configBatch struct {
 func (c *Controller) newConfigBatch(r request.AlterConfigs) *configBatch {
 	return &configBatch{
 		onlyProtection: !slices.ContainsFunc(r.Resources, c.changesMoreThanProtection),
+		restore:        r.Restore,
 		topics:         map[cluster.TopicID]map[string]string{}, brokers: map[cluster.BrokerID]map[string]string{},
 	}
 }
@@ -140,7 +142,10 @@ func (c *Controller) checkTopicProtection(t *image.Topic, after map[string]strin
 				config.ProtectionKey, t.Name, why, note)
 		}
 	}
-	return nil
+	if was || batch.restore {
+		return nil
+	}
+	return c.checkBrokersKeepTheSame(t.Name, after, t.TieredByDefault)
 }
 
 // checkInheritedProtection refuses new overrides of a broker, or of all brokers, under which a protected topic would keep less.
@@ -207,8 +212,7 @@ func (c *Controller) retentionDefaults(earlier, next map[cluster.BrokerID]map[st
 	for _, b := range c.img.Brokers() {
 		d := future
 		d.before.Broker, d.after.Broker = overrides(b.ID)
-		if b.Defaults != nil {
-			static := config.StaticRetentionDefaults(b.Defaults)
+		if static, known := c.img.StaticRetentionDefaults(b); known {
 			d.before.Static, d.after.Static = static, static
 		}
 		all = append(all, d)
@@ -225,6 +229,10 @@ func (c *Controller) retentionDefaults(earlier, next map[cluster.BrokerID]map[st
 }
 
 func retentionUnder(defaults config.Layers, t *image.Topic, overrides map[string]string) config.Retention {
+	return config.EffectiveRetention(layersUnder(defaults, t, overrides))
+}
+
+func layersUnder(defaults config.Layers, t *image.Topic, overrides map[string]string) config.Layers {
 	defaults.Topic, defaults.TieredByDefault = overrides, t.TieredByDefault
-	return config.EffectiveRetention(defaults)
+	return defaults
 }

@@ -241,3 +241,27 @@ func TestCancellingAMoveKeepsAProtectedTopicsRecords(t *testing.T) {
 	require.NoError(t, f.alter(editT(protectionOff))[0])
 	f.must(move())
 }
+
+func TestProtectionJudgesTwoDefaultsTogether(t *testing.T) {
+	f := newFleet(t, 2)
+	require.NoError(t, f.startWith(2, "log.retention.hours=1"))
+	const day = "log.retention.ms=86400000"
+	require.Equal(t, []error{nil, nil}, f.alter(editBroker("2", day), editBroker("", day)))
+	f.must(configured("t", config.ProtectionKey, "true"))
+	errs := f.alter(editBroker("2", "log.retention.ms"), editBroker("", "log.retention.ms"))
+	require.NoError(t, errs[0], "the cluster's default still says a day")
+	require.ErrorIs(t, errs[1], request.ErrPolicyViolation, "broker 2 would fall back to its file")
+}
+
+func TestAProtectedTopicInheritsNoUncleanElection(t *testing.T) {
+	const unclean = uncleanElectionConfigKey + "=true"
+	for _, remedy := range []string{unclean, protectionOff} {
+		f := newFleet(t, 2).on(1, 2)
+		require.Equal(t, []error{nil, nil}, f.alter(editBroker("", unclean), editT(protectionOn)))
+		f.inSync(1)
+		f.fence(1)
+		f.has("leader=-1")
+		require.NoError(t, f.alter(editT(remedy))[0])
+		f.has("leader=2")
+	}
+}

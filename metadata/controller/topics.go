@@ -107,6 +107,9 @@ func (c *Controller) createTopic(
 	if out.Err = c.checkProtectionSupported(nt.Configs); out.Err != nil {
 		return nil
 	}
+	if out.Err = c.checkBrokersKeepTheSame(nt.Name, nt.Configs, layers.TieredByDefault); out.Err != nil {
+		return nil
+	}
 	if out.Err = checkTieringAvailable(nt.NoTier, layers, false); out.Err != nil {
 		return nil
 	}

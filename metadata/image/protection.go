@@ -1,6 +1,12 @@
 package image
 
-import "strandline/metadata/config"
+import (
+	"maps"
+
+	"strandline/internal/cluster"
+	"strandline/metadata/command"
+	"strandline/metadata/config"
+)
 
 // ProtectionLevel is the metadata format version needed for the topic key deletion.protection, which an older node would ignore.
 // The cluster is upgraded to it when a topic first gets that key.
@@ -13,3 +19,41 @@ func (i *Image) ProtectionUnsupportedReason() string {
 
 // Protected reports whether the topic has deletion.protection=true.
 func (t *Topic) Protected() bool { return config.IsProtected(t.Configs) }
+
+// ProtectionAwaitsLeaders reports whether every node waits for a topic's leaders before it acknowledges a protection.
+// The releases that support UpkeepLevel do so at any level.
+func (i *Image) ProtectionAwaitsLeaders() bool {
+	return i.levelUnsupportedReason("", UpkeepLevel) == ""
+}
+
+const (
+	// loneDefaultsPseudoBroker is the fake broker id whose configs hold the static retention defaults of a broker that
+	// registered alone. Its registration cannot hold them at level 1.
+	loneDefaultsPseudoBroker cluster.BrokerID = -31
+	// loneIncarnationKey names the process that had those defaults. An older release registers without updating them.
+	loneIncarnationKey = "incarnation"
+)
+
+// LoneRetentionDefaultsRecords returns the records that store the retention defaults among a lone broker's
+// config.Broker.SharedDefaults. Propose them with its registration.
+func (i *Image) LoneRetentionDefaultsRecords(process cluster.IncarnationID, shared map[string]string) []command.Record {
+	stored := config.StaticRetentionDefaults(shared)
+	stored[loneIncarnationKey] = process.String()
+	changes := command.ChangesBetween(i.configs[loneDefaultsPseudoBroker], stored)
+	return pseudoBrokerConfigRecords(loneDefaultsPseudoBroker, changes)
+}
+
+// StaticRetentionDefaults returns the retention defaults in a broker's file at its last registration. They are unknown
+// if an older release did not store them.
+func (i *Image) StaticRetentionDefaults(b *Broker) (static map[string]string, known bool) {
+	if len(b.Defaults) > 0 {
+		return config.StaticRetentionDefaults(b.Defaults), b.Features[VersionFeature].Max >= ProtectionLevel
+	}
+	stored := i.configs[loneDefaultsPseudoBroker]
+	if stored[loneIncarnationKey] != b.Incarnation.String() {
+		return nil, false
+	}
+	static = maps.Clone(stored)
+	delete(static, loneIncarnationKey)
+	return static, true
+}

@@ -10,6 +10,7 @@
 // waits for its proposals, one for barriers, the dispatcher, a watcher for each
 // other node, one of this node's own fitness as controller, and one that keeps
 // the connections to the voters open. A request that runs in steps has one too. Close ends them.
+// AwaitProtection has one for each other broker until it returns.
 //
 // Files, under Config.Dir:
 //

@@ -215,6 +215,9 @@ type Replica struct {
 type AlterConfigs struct {
 	Resources    []AlterConfig
 	ValidateOnly bool
+	// Restore says that a recovery brings back saved configs. It may protect a topic even if the brokers' retention
+	// defaults differ, because a refusal would leave the topic unprotected.
+	Restore bool
 }
 
 // ChangeISR proposes a new ISR for a partition. The answer is a

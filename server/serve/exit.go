@@ -3,7 +3,7 @@ package serve
 // Exit codes of the server.
 const (
 	ExitFailed    = 1   // failure at run time
-	ExitConfig    = 2   // bad flag or config, disk untouched
+	ExitConfig    = 2   // bad flag or config, records untouched
 	ExitDirectory = 3   // a directory that is locked, foreign, newer or missing
 	ExitListen    = 4   // cannot listen
 	ExitSignal    = 130 // second signal

@@ -59,7 +59,11 @@ func (n *Node) register(ctx context.Context) error {
 		}
 		return errors.Join(err, n.lifecycle.Close())
 	})
-	if err := n.lifecycle.WaitPhase(ctx, lifecycle.Running); err != nil {
+	err := n.lifecycle.WaitPhase(ctx, lifecycle.Running)
+	if errors.Is(err, request.ErrPolicyViolation) {
+		return &ExitError{Code: ExitConfig, Err: err}
+	}
+	if err != nil {
 		return fmt.Errorf("registering the broker: %w", err)
 	}
 	return nil

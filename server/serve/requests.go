@@ -41,6 +41,7 @@ func (n *Node) serve(context.Context) error {
 		Refusals: api.NewRefusedWriteCounts(n.registry), Errors: api.NewErrorCounts(n.registry), CatchUp: n.meta.CatchUp, Status: n.statusOrSchemaHandler(), RunAction: n.runAction,
 		AskLeader: n.forwardToLeader, Forwarder: n.forwarder, ShareGroups: n.groups, Queues: n.queues, Authorizer: n.authorizer, Audit: n.audit, LogLevel: n.cfg.LogLevel, Traffic: n.traffic,
 		Broker: n.cfg.Broker, BrokerEpoch: func() cluster.BrokerEpoch { return n.lifecycle.Epoch() }, Leadership: leads, Transactions: n.transactions, Verifier: n.router,
+		AwaitProtection:    n.meta.AwaitProtection,
 		RefuseAutoCreation: n.refuseAutoCreation,
 		SaveBeforeDeletion: n.saveBeforeDeletion,
 		RemoteFetchLimit:   &n.tierLimits.fetch, LimitHit: n.metrics.LimitHit, Conversions: api.NewRecordConversionCounts(n.registry), Logger: n.cfg.Logger,

@@ -178,7 +178,7 @@ func (s *Service) restoreSettings(ctx context.Context, p *planner) error {
 	if len(p.configs) == 0 {
 		return nil
 	}
-	result, err := s.submit(ctx, request.AlterConfigs{Resources: p.configs})
+	result, err := s.submit(ctx, request.AlterConfigs{Resources: p.configs, Restore: true})
 	outcomes, _ := result.(request.Outcomes)
 	for i, refused := range outcomes.Errs {
 		if refused != nil {

@@ -28,21 +28,6 @@ func (f *topicFlags) describe(ctx context.Context, name string) error {
 	return printTopic(status)
 }
 
-// protectionText names the settings of a protected topic that a broker's file can still lower.
-func protectionText(s report.Topic) string {
-	var exposed []string
-	for _, r := range s.Retention {
-		fromFile := r.Source == config.SourceStatic.Description() || r.Source == config.SourceDefault.Description()
-		if fromFile && slices.Contains(config.RetentionKeys, r.Key) {
-			exposed = append(exposed, r.Key)
-		}
-	}
-	if len(exposed) == 0 {
-		return "true"
-	}
-	return "true; set " + strings.Join(exposed, ", ") + " on the topic, or a broker's file can still shorten it"
-}
-
 func printTopic(s report.Topic) error {
 	w := tabwriter.NewWriter(output.Stdout, 0, 4, 2, ' ', 0)
 	fmt.Fprintf(w, "topic\t%s\nid\t%s\ntiered\t%t\n", s.Topic, s.ID, s.Tiered)
@@ -53,7 +38,7 @@ func printTopic(s report.Topic) error {
 		fmt.Fprintf(w, "attached\t%s; %s\n", s.Attached, attachModeTexts[s.Attached])
 	}
 	if s.Protected {
-		fmt.Fprintf(w, "protected\t%s\n", protectionText(s))
+		fmt.Fprintln(w, "protected\ttrue")
 	}
 	others := slices.DeleteFunc(s.Overrides, func(o report.ConfigSource) bool {
 		return slices.Contains(s.Retention, o) || config.IsMirrorStateKey(o.Key)
