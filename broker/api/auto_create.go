@@ -1,6 +1,7 @@
 package api
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"sync"
@@ -11,6 +12,7 @@ import (
 	"strandline/internal/cluster"
 	"strandline/internal/ratelimit"
 	"strandline/metadata/access"
+	"strandline/metadata/image"
 	"strandline/metadata/request"
 )
 
@@ -21,6 +23,9 @@ const autoCreationWait = 3 * time.Second
 // autoCreateFailureLogInterval is how often a topic's failed auto-creation is logged. Clients retry five
 // times a second for as long as they run.
 const autoCreateFailureLogInterval = time.Minute
+
+// kafkaPythonProducerPrefix begins the default client id of kafka-python's producer.
+const kafkaPythonProducerPrefix = "kafka-python-producer-"
 
 // topicAutoCreations tracks the topics that are being auto-created.
 type topicAutoCreations struct {
@@ -82,10 +87,13 @@ func (h *Handler) createRequestedTopics(ctx context.Context, c call, req *kmsg.M
 		if missing {
 			creation, code = h.createMissingTopic(c, name)
 		}
-		if creation != nil {
-			running[name] = creation
-		} else if code != codeNone {
+		if missing && creation != nil {
+			code = h.codeInsteadOfWaiting(c, img, name)
+		}
+		if code != codeNone {
 			codes[name] = code
+		} else if creation != nil {
+			running[name] = creation
 		}
 	}
 	for name, creation := range running {
@@ -94,6 +102,22 @@ func (h *Handler) createRequestedTopics(ctx context.Context, c call, req *kmsg.M
 		}
 	}
 	return codes
+}
+
+// codeInsteadOfWaiting returns Kafka's error code for a topic that is being created, where programs rely on getting
+// it. Otherwise it returns codeNone, and the response waits for the topic. There are two such cases:
+//
+//   - A program confirms a deletion by asking for the topic, and kafka-go's ReadPartitions always allows creation.
+//   - A kafka-python 3.0 consumer misses a subscription made during its first metadata refresh. A producer that was
+//     made with it finishes its first write at just that time, unless it has to ask twice.
+func (h *Handler) codeInsteadOfWaiting(c call, img *image.Image, name string) int16 {
+	switch {
+	case !h.deleted.includes(img, name) && !bytes.HasPrefix(c.ClientID, []byte(kafkaPythonProducerPrefix)):
+		return codeNone
+	case h.cfg.Broker.LegacyClients: // they do not retry UNKNOWN_TOPIC_OR_PARTITION
+		return codeLeaderNotAvailable
+	}
+	return codeUnknownTopicOrPartition
 }
 
 // createMissingTopic starts to create a topic with the defaults, or joins its running creation. Otherwise it returns nil, with

@@ -13,7 +13,9 @@ import (
 	"strandline/broker/api"
 	"strandline/integration/kit/memnet"
 	"strandline/internal/cluster"
+	"strandline/metadata/command"
 	"strandline/metadata/config"
+	"strandline/metadata/image"
 	"strandline/metadata/request"
 )
 
@@ -128,5 +130,48 @@ func TestWaitingCreationsDoNotHoldUpTheFirstGroup(t *testing.T) {
 		close(*k.absent.Load())
 		synctest.Wait()
 		require.Equal(t, []int16{0}, topicCodes(c, 12, false, "__consumer_offsets"), "its creation began beyond the limit")
+	})
+}
+
+func TestAJustDeletedTopicIsUnknownOnce(t *testing.T) {
+	for _, row := range []struct {
+		noted bool
+		pause time.Duration
+		want  int16
+	}{
+		{false, 0, kerr.UnknownTopicOrPartition.Code},
+		{true, 9 * time.Second, kerr.UnknownTopicOrPartition.Code},
+		{true, 10 * time.Second, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			k := newKitInMemory(t)
+			c := k.dial()
+			k.mu.Lock()
+			id, alone := cluster.NewTopicID(), []cluster.BrokerID{self}
+			one := []command.NewPartition{{Leader: self, Replicas: alone, ISR: alone}}
+			k.apply(command.TopicCreated{ID: id, Name: "t", Partitions: 1})
+			k.apply(command.PartitionsAdded{Topic: id, Total: 1, Partitions: one})
+			before := k.img
+			k.apply(command.TopicDeleted{Topic: id})
+			k.mu.Unlock()
+			k.handler.NoteDeletedTopics(image.Diff(image.Empty(), before))
+			if row.noted {
+				k.handler.NoteDeletedTopics(image.Diff(before, k.Image()))
+			}
+			time.Sleep(row.pause)
+			require.Equal(t, []int16{row.want, 0}, topicCodes(c, 6, true, "t", "other"), "%+v", row)
+			synctest.Wait()
+			require.Equal(t, []int16{0}, topicCodes(c, 6, false, "t"), "it is created again, as in Kafka")
+		})
+	}
+}
+
+func TestKafkaPythonsProducerAsksTwice(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newKitInMemory(t).dial()
+		c.format = kmsg.NewRequestFormatter(kmsg.FormatterClientID("kafka-python-producer-1"))
+		require.Equal(t, []int16{kerr.UnknownTopicOrPartition.Code}, topicCodes(c, 12, true, "t"))
+		synctest.Wait()
+		require.Equal(t, []int16{0}, topicCodes(c, 12, true, "t"))
 	})
 }

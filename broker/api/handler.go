@@ -111,6 +111,7 @@ type Handler struct {
 	ids           producerIDBlock
 	fetches       *fetchsession.Cache
 	create        topicAutoCreations
+	deleted       recentDeletions
 	fenced        brokerFenceTimes
 	downConverter *downConverter
 	// badBatchMinute is when a malformed batch was last logged, in Unix minutes.
@@ -165,6 +166,7 @@ func New(cfg Config) *Handler {
 	h.ctx, h.cancel = context.WithCancel(context.Background())
 	h.ids.lock = make(chan struct{}, 1)
 	h.create.names, h.create.refused.KindsMax = map[string]*autoCreation{}, ConcurrentTopicAutoCreationsMax
+	h.deleted = recentDeletions{noted: image.Empty(), at: map[string]time.Time{}}
 	h.downConverter = newDownConverter()
 	return h
 }

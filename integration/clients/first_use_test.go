@@ -63,3 +63,17 @@ func firstWriteByKafkaGo(t *testing.T, addr, topic string) {
 	}
 	require.NoError(t, err)
 }
+
+// TestKafkaGoSeesADeletion asks for a deleted topic with ReadPartitions, which always allows the topic's creation.
+func TestKafkaGoSeesADeletion(t *testing.T) {
+	t.Parallel()
+	c := kit.StartCluster(t, 1, nil)
+	c.CreateTopic("gone", 1, 1)
+	conn, err := kafkago.DialContext(t.Context(), "tcp", c.Addrs()[0])
+	require.NoError(t, err)
+	defer conn.Close()
+	require.NoError(t, conn.DeleteTopics("gone"))
+	partitions, err := conn.ReadPartitions("gone")
+	require.ErrorIs(t, err, kafkago.UnknownTopicOrPartition)
+	require.Empty(t, partitions)
+}

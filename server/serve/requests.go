@@ -53,6 +53,7 @@ func (n *Node) serve(context.Context) error {
 	n.onClose("transactions", n.closeTransactions)
 	n.onClose("queues", func(context.Context) error { return n.queues.Close() })
 	unsubscribe := n.meta.Subscribe(func(_ *image.Image, d *image.Delta) {
+		n.handler.NoteDeletedTopics(d)
 		if len(d.Brokers) > 0 {
 			n.handler.BrokersChanged()
 			n.forwarder.BrokersChanged(d)
