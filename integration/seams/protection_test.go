@@ -27,6 +27,16 @@ func (c *cluster) lift(topics ...string) (lifted []string) {
 	return lifted
 }
 
+// liftForGood lifts a topic's protection, and keeps its present rule for unclean elections. The default that the topic
+// would now inherit can differ from the twin's: a recovery must not copy it to a protected topic, where it would count.
+func (c *cluster) liftForGood(topic string) {
+	const key = "unclean.leader.election.enable"
+	if t := c.configs(topic); config.IsProtected(t.own) {
+		c.alterOnly(kmsg.ConfigResourceTypeTopic, topic, changes{key: new(t.all[key])})
+		c.setProtection([]string{topic}, false)
+	}
+}
+
 func (c *cluster) setProtection(topics []string, on bool) {
 	for _, name := range topics {
 		c.alterOnly(kmsg.ConfigResourceTypeTopic, name, changes{config.ProtectionKey: new(strconv.FormatBool(on))})

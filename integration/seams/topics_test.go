@@ -191,7 +191,7 @@ func lengthenRecoveryWindow(w *world) {
 // at once or in a later round, and so perhaps on another cluster.
 func deleteOrUndelete(w *world) {
 	if t, ok := w.anyTopic(); ok && w.deleted == "" && w.chance(2) && w.twin.configs(t.Topic).tiered() {
-		w.both(func(c *cluster) { c.lift(t.Topic) })
+		w.both(func(c *cluster) { c.liftForGood(t.Topic) })
 		w.write(t, nil)
 		w.both((*cluster).flush)
 		w.note("delete %s by mistake", t.Topic)
