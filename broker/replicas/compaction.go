@@ -57,6 +57,7 @@ type Compaction struct {
 	catchUp  func(context.Context) error       // Config.CatchUp
 	onBusy   func(bool)                        // Config.OnCompaction
 	fs       disk.FS
+	guard    DeletionGuard
 	now      func() time.Time
 	logger   *slog.Logger
 
@@ -83,6 +84,7 @@ type Compaction struct {
 func newCompaction(cfg Config, hosted *registry, settings liveSettings, copying func(cluster.TopicPartition) bool) *Compaction {
 	c := &Compaction{
 		hosted: hosted, settings: settings, copying: copying,
+		guard: cfg.deletionGuard(),
 		index: cfg.Index, catchUp: cfg.CatchUp, onBusy: cfg.OnCompaction, fs: cfg.FS, now: cfg.Now, logger: cfg.Logger,
 	}
 	c.candidates = map[cluster.TopicPartition]cleaner.CompactionBacklog{}
@@ -237,7 +239,7 @@ func (c *Compaction) measureDirtiness(ctx context.Context, tp cluster.TopicParti
 		}
 		return due.Never
 	}
-	if ctx.Err() != nil || !c.compactable(tp, r) {
+	if ctx.Err() != nil || !c.compactable(tp, r) || c.guard.KeepsRecords(tp.Topic) {
 		return c.now()
 	}
 	d, err := c.compactor(compactionBudget{}, r).MeasureBacklog(compactionSource{ctx, c, r.p}, CompactionLimits(r.p.Settings()))

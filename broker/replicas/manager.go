@@ -45,6 +45,8 @@ type Config struct {
 	OnOffer func(tp cluster.TopicPartition)
 	// Withheld returns why a partition must take no writes or deletions now, or nil. It also suspends retention.
 	Withheld func(tp cluster.TopicPartition) error
+	// Deletions can make retention and compaction wait. Nil: they never wait.
+	Deletions DeletionGuard
 	// Ballast makes every log directory reserve space for its checkpoints, so that log start
 	// offsets can advance on a full disk. Disks in memory need none.
 	Ballast bool
@@ -226,6 +228,7 @@ func New(cfg Config) *Manager {
 	m.Retention = &Retention{
 		hosted: &m.hosted, image: cfg.Watch.Image, delay: cfg.Broker.InitialTaskDelay, every: cfg.Broker.RetentionCheckEvery, now: cfg.Now, logger: cfg.Logger,
 		recheck: cfg.Recheck,
+		guard:   cfg.deletionGuard(),
 	}
 	m.Space = &Space{
 		dirs: m.dirs, hosted: &m.hosted, retention: m.Retention, handleDirError: m.handleDirError, removeDeletedFoldersNow: m.removeDeletedFoldersNow,

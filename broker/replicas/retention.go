@@ -31,6 +31,7 @@ type Retention struct {
 	delay, every time.Duration // log.initial.task.delay.ms, log.retention.check.interval.ms
 	now          func() time.Time
 	logger       *slog.Logger
+	guard        DeletionGuard
 	recheck      func(ctx context.Context, tp cluster.TopicPartition, from, to cluster.Offset)
 
 	segments, bytes, failures, future atomic.Int64
@@ -87,7 +88,7 @@ func (t *Retention) atEachInterval(ctx context.Context, pass func()) {
 // number of segments with a timestamp in the future.
 func (t *Retention) applyAndReschedule(ctx context.Context, r *replica) (next time.Time, futureTimestampSegments int) {
 	now := t.now()
-	if r.p.CheckWritable() != nil {
+	if r.p.CheckWritable() != nil || t.guard.KeepsLocalSegments() {
 		return now, 0
 	}
 	plan, err := t.applyToReplica(ctx, r, true)
@@ -120,9 +121,16 @@ func (t *Retention) applyToReplica(ctx context.Context, r *replica, verifyRemote
 			return plan, err
 		}
 	}
+	waits := t.guard.KeepsRecords(r.Meta.Topic)
 	limits := RetentionLimits(r.p.Settings())
 	limits.SmallBytes = 0 // left to runSmallSegments
+	if waits {
+		limits.Age, limits.Bytes = config.Forever, config.Unlimited
+	}
 	plan = cleaner.PlanRetention(t.stateOf(r.p.Status(), false), limits)
+	if waits {
+		plan.Next = t.now() // the end of the wait makes no replica due
+	}
 	if plan.Roll {
 		// Even if the disk is too full for a new segment, go on to remove the sealed segments.
 		if err := r.p.Roll(); err != nil && !errors.Is(err, partition.ErrDiskFull) {

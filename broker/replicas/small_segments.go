@@ -27,7 +27,7 @@ func (t *Retention) removeSmallSegments(ctx context.Context, r *replica) time.Ti
 	if !r.p.Settings().BuiltinLocalRetention {
 		return due.Never
 	}
-	if r.p.CheckWritable() != nil {
+	if r.p.CheckWritable() != nil || t.guard.KeepsLocalSegments() {
 		return t.now()
 	}
 	for step := range slices.Chunk(t.removalsFor(r, cleaner.ReasonSmallSegments), smallSegmentsPerStep) {

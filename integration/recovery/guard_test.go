@@ -127,7 +127,6 @@ func TestARestoredClusterDoesNotWriteOverTheStore(t *testing.T) {
 	s.KillAll()
 	require.NoError(t, os.Remove(filepath.Join(s.Node(leader).Dir, "metadata", "comparison-pending")))
 	s.Start()
-	kit.Eventually(t, kit.ClusterTimeout, "the broker is told", func() bool { return strings.Contains(s.Node(leader).Log(), "has found the store ahead") })
 	s.awaitRefusal("t", recovery.ErrStoreAhead)
 	folder := filepath.Dir(before[0])
 	require.Equal(t, before, slices.DeleteFunc(objects(), func(name string) bool { return filepath.Dir(name) != folder }))
@@ -136,6 +135,7 @@ func TestARestoredClusterDoesNotWriteOverTheStore(t *testing.T) {
 	require.Equal(t, want, s.records("t"))
 	s.fill("t", 1, 1, "new")
 	require.Len(t, s.records("t")["t-0"], len(want["t-0"])+1)
+	s.run("tier", "resume")
 	s.awaitCheck("")
 	for _, node := range s.Nodes {
 		kit.Eventually(t, kit.ClusterTimeout, "the cause ends", func() bool { return len(filesIn(t, node.Dir, "comparison-pending")) == 0 })

@@ -74,6 +74,15 @@ func (b *broker) requireRefused() {
 	})
 }
 
+// resumeDeletions ends the pause of a broker that has found its disks older than the store.
+func (b *broker) resumeDeletions() {
+	b.t.Helper()
+	kit.Eventually(b.t, settled, "deletions are resumed", func() bool {
+		_, _, code := b.CLI("", "tier", "resume")
+		return code == 0
+	})
+}
+
 // writeSmall makes a topic whose first segments are only in the store.
 func (b *broker) writeSmall(topic string) {
 	b.t.Helper()
@@ -106,6 +115,7 @@ func TestCopyBesideItsOriginalDeletesNothing(t *testing.T) {
 			c := startCopy(t, disk, set())
 			c.requireRefused()
 			shared, shorter := b.objects(store, b.id("shared")), b.objects(store, b.id("shorter"))
+			c.resumeDeletions()
 			c.remove("shared")
 			c.trim("shorter", 45)
 			b.awaitDeletes(store, "between")
@@ -132,6 +142,7 @@ func TestSnapshotOfARunningBrokerDeletesNothing(t *testing.T) {
 	disk := copyDisk(t, b.Dir)
 	b.Signal(syscall.SIGCONT)
 	c := startCopy(t, disk, set())
+	c.resumeDeletions()
 	c.remove("shared")
 	c.requireRefused()
 	b.awaitDeletes(store, "between")
@@ -156,6 +167,7 @@ func TestCopyTakesTheStoreOfAStoppedOriginal(t *testing.T) {
 	b.connect()
 	b.requireRefused()
 	b.check("shared", 0, 0, 50, 1000) // reads go on
+	b.resumeDeletions()
 	b.remove("shared")
 	c.awaitDeletes(store, "later-of-the-copy")
 	c.check("shared", 0, 0, 50, 1000)

@@ -303,6 +303,8 @@ func (c *Controller) Handle(req request.Request, now time.Time) Output {
 		return c.takeOutputWithResult(nil, c.relaxRecoveryHolds(r))
 	case request.MarkRecovery:
 		return c.takeOutputWithResult(nil, c.markRecovery(r))
+	case request.MarkRestore:
+		return c.takeOutputWithResult(nil, c.markRestore(r))
 	case request.NoteDeletedGroup:
 		return c.takeOutputWithResult(nil, c.propose(c.img.ExcludeFromRecovery(image.GroupExclusion(r.Group))))
 	case request.NoteSchemaID:

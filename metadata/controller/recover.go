@@ -3,6 +3,7 @@ package controller
 import (
 	"cmp"
 	"maps"
+	"math"
 	"slices"
 	"time"
 
@@ -32,6 +33,34 @@ func (c *Controller) markRecovery(r request.MarkRecovery) error {
 		return err
 	}
 	return c.propose(records)
+}
+
+func (c *Controller) markRestore(r request.MarkRestore) error {
+	mark := image.RestoreRecords(r.Number, r.Stage)
+	switch known := c.img.RestoreNumber(); {
+	case r.Number == known && r.Stage > c.img.RestoreStage():
+		return c.propose(mark)
+	case r.Number <= known:
+		return nil
+	}
+	if err := c.raiseLevelForRecovery(); err != nil {
+		return err
+	}
+	var records []command.Record
+	for t := range c.img.Topics() {
+		if t.Hold == cluster.NoHold && !cluster.IsCoordinatorTopic(t.Name) {
+			records = append(records, command.TopicHeld{Topic: t.ID, Hold: cluster.HoldDeletion})
+		}
+	}
+	if _, exists := c.img.Topic(cluster.SchemasTopic); exists {
+		last := min(c.img.LastSchemaID()+r.SkipSchemaIDs, math.MaxInt32)
+		records = append(records, c.img.LastSchemaIDRecords(last)...)
+	}
+	if next := c.img.NextProducerID() + cluster.ProducerIDGap; next < producerIDLimit {
+		records = append(records, command.ProducerIDsAllocated{Next: next})
+	}
+	// The mark goes last. The records may take several commands, and a repeated request stops at the mark.
+	return c.propose(append(records, mark...))
 }
 
 func (c *Controller) recoverTopics(r request.RecoverTopics) error {

@@ -237,7 +237,7 @@ func (c *Controller) deleteTopics(r request.DeleteTopics) (request.Result, error
 		case t.Protected():
 			result.Errs[n] = protectedDeletionError(ref)
 		case t.Hold != cluster.NoHold && !t.IsAttached():
-			result.Errs[n] = request.Refuse(request.ErrInvalidRequest, "Topic %s was recovered, and cannot be deleted before `strandline tier resume`.", t.Name)
+			result.Errs[n] = request.Refuse(request.ErrInvalidRequest, "Topic %s was recovered or restored, and cannot be deleted before `strandline tier resume`.", t.Name)
 		case seen[t.ID] > 1 && ref.Name != "":
 			result.Errs[n] = request.Refuse(request.ErrInvalidRequest, "Duplicate topic name.")
 		case seen[t.ID] > 1:

@@ -158,6 +158,17 @@ func (n *Node) ClusterID() string { return n.dir.ClusterID }
 // Start.
 func (n *Node) IndexBeforeStart() uint64 { return n.loop.indexBeforeStart }
 
+// HistoryPoint names the last applied command. It is in the synced Raft log of most voters (quorum Q1), so no crash
+// can lose it.
+func (n *Node) HistoryPoint() image.HistoryPoint {
+	p := n.state.History().Point()
+	p.Restores = n.Image().RestoreNumber()
+	return p
+}
+
+// HasLost is state.History.HasLost for this node's metadata.
+func (n *Node) HasLost(p image.HistoryPoint) (lost, known bool) { return n.state.History().HasLost(p) }
+
 // Image implements watch.Watch, as do the methods below.
 func (n *Node) Image() *image.Image { return n.state.Image() }
 

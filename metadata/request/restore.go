@@ -50,6 +50,24 @@ type MarkRecovery struct {
 	RestWaits bool
 }
 
+// RestoreStage says how far the operator has dealt with a start from restored disks.
+type RestoreStage int
+
+// Values of RestoreStage, in their order. The numbers are stored, so they must not change.
+const (
+	RestoreNoticed   RestoreStage = 1
+	RestoreRecovered RestoreStage = 2
+	RestoreResumed   RestoreStage = 3
+)
+
+// MarkRestore records a start from restored disks, or a later stage of it. A Number above the cluster's gives all
+// topics cluster.HoldDeletion, and skips producer ids and schema ids. An earlier number or stage changes nothing.
+type MarkRestore struct {
+	Number        uint32
+	Stage         RestoreStage
+	SkipSchemaIDs int
+}
+
 // NoteDeletedGroup records a group's deletion, so that completing a partial recovery does not bring the group back.
 type NoteDeletedGroup struct{ Group string }
 
@@ -88,6 +106,7 @@ func (RestoreTopics) isRequest()    {}
 func (RecoverTopics) isRequest()    {}
 func (EaseHolds) isRequest()        {}
 func (MarkRecovery) isRequest()     {}
+func (MarkRestore) isRequest()      {}
 func (NoteDeletedGroup) isRequest() {}
 func (NoteSchemaID) isRequest()     {}
 func (RaiseCounters) isRequest()    {}

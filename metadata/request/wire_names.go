@@ -31,6 +31,7 @@ var requestTypes = typesByName(
 	ElectLeaders{},
 	Heartbeat{},
 	MarkRecovery{},
+	MarkRestore{},
 	NoteDeletedGroup{},
 	NoteSchemaID{},
 	NoteSourceLeaders{},

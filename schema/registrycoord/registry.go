@@ -26,6 +26,9 @@ const (
 	retryDelayMax         = 250 * time.Millisecond
 )
 
+// ReservedIDsMax is how many ids may have been used without a trace in the store.
+const ReservedIDsMax = registry.ReservedIDsMax
+
 // Config configures a Registry.
 type Config struct {
 	Self  cluster.BrokerID
@@ -232,6 +235,9 @@ func (r *Registry) findLeader(ctx context.Context) (at leadership, exists bool, 
 		return at, false, unavailableError(notOwn)
 	case !exists && img.RecoveryUnfinished():
 		return at, false, unavailableError("the store may have schemas of the lost cluster; finish `strandline tier recover --execute`, or give the rest up with --leave-rest")
+	case !exists && img.RestoreAwaitsRecovery():
+		return at, false, unavailableError("the disks were restored, and the store may have later schemas; " +
+			"run `strandline tier recover --execute`")
 	case !exists:
 		return at, false, nil
 	case !t.Internal:

@@ -18,7 +18,9 @@ func (n *Node) startBackup(context.Context) error {
 		Replicas: replicaIteratorAs(n, func(p *partition.Partition) backup.Replica { return p }),
 		Replica:  replicaLookupAs(n, func(p *partition.Partition) backup.Replica { return p }), Due: n.newReplicaWorkQueue(),
 		Gate: n.location, Guard: n.guard, Committed: n.groups.EachCommittedOffset, Queues: n.groups.AllQueues, NewQueues: n.groups.NewQueues(), OffsetsTopic: groupcoord.Topic,
-		Damage: n.remote.Damage, ExpediteUpload: n.archiver.ExpediteUpload, UploadError: n.archiver.LastError, ManifestCovers: n.sweeper.ManifestCovers, Logger: n.cfg.Logger, Now: n.cfg.Now,
+		Point:        n.meta.HistoryPoint,
+		MaySupersede: n.recoveries.MaySupersede,
+		Damage:       n.remote.Damage, ExpediteUpload: n.archiver.ExpediteUpload, UploadError: n.archiver.LastError, ManifestCovers: n.sweeper.ManifestCovers, Logger: n.cfg.Logger, Now: n.cfg.Now,
 	})
 	n.flushes = &backup.Flusher{Writer: n.backup, CatchUp: n.catchUpCatalog, Mesh: n.mesh, OnFullDisks: n.replicas.Space.ReplicasOnFullDisks}
 	if n.attached() {

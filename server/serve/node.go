@@ -120,6 +120,7 @@ type Node struct {
 	meta            *node.Node
 	recovery        *recovery.Recovery
 	recoveries      *recovery.Service
+	restoreCheck    *recovery.RestoreCheck
 	guard           *recovery.Guard
 	views           *coordruntime.Views
 	keyIndex        *keyindex.Index

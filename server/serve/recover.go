@@ -19,6 +19,8 @@ func (n *Node) startRecoveryService(context.Context) error {
 		Broker: n.cfg.Broker, Store: n.store, Ownership: n.ownership, Metadata: n.meta, CatchUp: n.catchUpCatalog,
 		RestoreOffsets: coordinators.RestoreOffsets, Hook: n.cfg.Hook, Logger: n.cfg.Logger, Now: n.cfg.Now, ReplicaLimit: n.descriptors.ReplicaLimit,
 		RestoreQueues: coordinators.RestoreQueues, StoresDiffer: n.location.Problem,
+		History:       n.meta,
+		StoreAhead:    n.guard.Ahead,
 		SaveRecovered: func(ctx context.Context) error { return n.flushes.SaveRecovered(ctx) },
 	})
 	n.onClose("recovery", func(context.Context) error {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"strandline/schema/registrycoord"
 	"strandline/tiering/location"
 	"strandline/tiering/recovery"
 )
@@ -30,7 +31,9 @@ func (n *Node) reconcileStore(ctx context.Context) error {
 		return &ExitError{Code: ExitDirectory, Err: err}
 	}
 	files := n.storeFiles()
-	repaired, err := n.recovery.Run(ctx, n.store, recovery.Options{AcceptLoss: files.AcceptsLoss(), Rescan: files.ClaimRecordRemoved()})
+	n.startRestoreCheck(ctx)
+	options := recovery.Options{AcceptLoss: files.AcceptsLoss(), Rescan: files.ClaimRecordRemoved()}
+	repaired, err := n.recovery.Run(ctx, n.store, n.restoreCheck, options)
 	if errors.Is(err, recovery.ErrIncomplete) && n.attached() {
 		return &ExitError{Code: ExitDirectory, Err: err}
 	} else if errors.Is(err, recovery.ErrIncomplete) {
@@ -50,11 +53,32 @@ func (n *Node) reconcileStore(ctx context.Context) error {
 	return files.RemoveAcceptLossFile()
 }
 
+// startRestoreCheck asks the object store whether the disks were restored.
+func (n *Node) startRestoreCheck(ctx context.Context) {
+	n.restoreCheck = recovery.StartRestoreCheck(ctx, recovery.RestoreCheckConfig{
+		Broker:    n.cfg.Broker,
+		Files:     n.storeFiles(),
+		Store:     n.store,
+		Ownership: n.ownership,
+		Metadata:  n.meta,
+		History:   n.meta,
+		CatchUp:   n.catchUpCatalog,
+		Logger:    n.cfg.Logger,
+	})
+	n.onClose("check for restored disks", func(context.Context) error {
+		n.restoreCheck.Close()
+		return nil
+	})
+}
+
 // startRestoreGuard blocks writes to restored partitions for which the object store has newer data.
 func (n *Node) startRestoreGuard(ctx context.Context) (err error) {
 	n.guard, err = recovery.StartGuard(ctx, recovery.GuardConfig{
 		Broker: n.cfg.Broker, Files: n.storeFiles(), Store: n.store, Ownership: n.ownership, Metadata: n.meta, CatchUp: n.catchUpCatalog,
 		Mesh: n.mesh, Released: n.notifyArchiver, Logger: n.cfg.Logger,
+		Check:             n.restoreCheck,
+		RepairIsFinal:     n.recovery.IsFinal(),
+		ReservedSchemaIDs: registrycoord.ReservedIDsMax,
 	})
 	if err != nil {
 		return &ExitError{Code: ExitDirectory, Err: fmt.Errorf("recording the pending comparison with the object store: %w", err)}

@@ -25,7 +25,8 @@ func (n *Node) startReplicas(ctx context.Context) error {
 		},
 		Replication: roleObserver{n.replication}, ISR: n.replication, Throttles: n.throttles,
 		Withheld: n.guard.Withheld, Hosting: n.coordinated, Index: n.keyIndex, CatchUp: n.catchUpCatalog, OnCompaction: background.SetCompacting,
-		OnOffer: n.notifyArchiver, Descriptors: n.descriptors, CheckLeader: n.replication.CheckLeader, Recheck: n.remote.Recheck,
+		Deletions: n.guard,
+		OnOffer:   n.notifyArchiver, Descriptors: n.descriptors, CheckLeader: n.replication.CheckLeader, Recheck: n.remote.Recheck,
 	})
 	if err := n.replicas.Start(ctx); err != nil {
 		var dir *logdir.Error

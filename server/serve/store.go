@@ -41,6 +41,9 @@ func (n *Node) openStore(ctx context.Context) error {
 		Broker: b, Files: n.storeFiles(), Mesh: n.mesh, Store: n.store, Logger: n.cfg.Logger,
 		Private: n.cfg.Store == nil && !n.store.Location().IsBucket(), Implied: implied,
 		Metadata: func() location.Metadata { return n.meta }, LastWriter: backup.LastWriter,
+		Point: n.meta.HistoryPoint,
+		// A closure, because the guard starts later.
+		AwaitRestoreCheck: func(ctx context.Context) error { return n.guard.AwaitRestoreCheck(ctx) },
 	})
 	return nil
 }

@@ -32,7 +32,8 @@ func (n *Node) startArchive(context.Context) error {
 		Replica: replicaLookupAs(n, func(p *partition.Partition) sweep.Replica { return p }), Due: n.newReplicaWorkQueue,
 		Image: n.meta.Image,
 		Topic: n.topic, Subscribe: n.meta.Subscribe, ClusterID: n.meta.ClusterID(),
-		Responsible: n.location.SweepsDeletedTopics, Clustered: n.clustered, Confirm: n.location.ConfirmSweep,
+		KeepsRecords: n.guard.KeepsRecords,
+		Responsible:  n.location.SweepsDeletedTopics, Clustered: n.clustered, Confirm: n.location.ConfirmSweep,
 		Interval: b.TierTaskEvery, ManifestInterval: b.TierManifestEvery, DeleteDelay: b.TierDeleteDelay,
 		ReportBadObject: n.remote.ReportBadObject, RecoveryWindow: b.TierRecoveryWindow, Logger: n.cfg.Logger, Now: n.cfg.Now,
 	})

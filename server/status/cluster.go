@@ -265,6 +265,8 @@ func (r *Reporter) answerProbe(ctx context.Context, probe report.ProbeRequest) r
 		answer.Recovery = err.Error()
 	} else if img := r.Meta.Image(); img.Recovering() || len(img.TopicsWithHold(cluster.HoldOffline)) > 0 {
 		answer.Recovery = recoveryWarnings(img, hideEveryTopic)[0]
+	} else if img.RestoreAwaitsResume() {
+		answer.Recovery = restoreWarning(img)
 	}
 	if store := r.storeStatus(); !store.OK && !r.Parts.Gate.TierIsOff() {
 		answer.StoreError = store.LastError

@@ -20,6 +20,9 @@ func recoveryWarnings(img *image.Image, isTopicHidden func(topic string) bool) (
 	if img.IsPartlyRecovered() {
 		warnings = append(warnings, "only chosen topics of the lost cluster are recovered; `strandline tier recover` plans the rest, and --leave-rest gives it up")
 	}
+	if img.RestoreAwaitsResume() {
+		return append(warnings, restoreWarning(img))
+	}
 	if paused, example := img.TopicsWithHold(cluster.HoldDeletion), ""; len(paused) > 0 {
 		if at := slices.IndexFunc(paused, func(topic string) bool { return !isTopicHidden(topic) }); at >= 0 {
 			example = ", such as " + paused[at]
@@ -27,6 +30,15 @@ func recoveryWarnings(img *image.Image, isTopicHidden func(topic string) bool) (
 		warnings = append(warnings, fmt.Sprintf("retention, compaction and deletion are paused since a recovery (topics: %d%s); run `strandline tier resume`", len(paused), example))
 	}
 	return warnings
+}
+
+// restoreWarning names the next step for a cluster on restored disks.
+func restoreWarning(img *image.Image) string {
+	const paused = "the disks were restored from a backup, so retention, compaction and deletion are paused; "
+	if img.RestoreAwaitsRecovery() {
+		return paused + "run `strandline tier recover --execute`, and then `strandline tier resume`"
+	}
+	return paused + "check the topics' retention, and run `strandline tier resume`"
 }
 
 // recoveryPlan reports what `tier recover` would restore. It reads the whole object store, so the caller needs rights to all

@@ -436,6 +436,20 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'strandline_remote_restore_pending{job="strandline", instance="a"}', values: 0+0x9 1+0x9 0+0x19}
+    alert_rule_test:
+      - {alertname: StrandlineDisksRestored, eval_time: 5m, exp_alerts: []}
+      - alertname: StrandlineDisksRestored
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: strandline}
+            exp_annotations:
+              summary: "The cluster runs on restored disks, so retention and compaction are paused."
+              remedy: "Run `strandline tier recover --execute`, check its warnings, and run `strandline tier resume`."
+      - {alertname: StrandlineDisksRestored, eval_time: 30m, exp_alerts: []}
+
+  - interval: 1m
+    input_series:
       - {series: 'strandline_remote_bad_objects{job="strandline", instance="a"}', values: 0+0x60 1+0x59 0+0x79}
       - {series: 'strandline_remote_scrub_missing{job="strandline", instance="a"}', values: 0+0x200}
     alert_rule_test:

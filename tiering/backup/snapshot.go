@@ -12,6 +12,8 @@ type Snapshot struct {
 	CreatedMs      int64                           `json:"createdMs"`
 	Features       map[string]cluster.FeatureLevel `json:"features"`
 	NextProducerID cluster.ProducerID              `json:"nextProducerId"`
+	// Metadata is the point that the snapshot describes. Release 0.7 leaves it out.
+	Metadata image.HistoryPoint `json:"metadata,omitzero"`
 	// Topics lists all topics except the coordinators' internal topics.
 	Topics []Topic `json:"topics"`
 	// BrokerConfigs are the dynamic configs of all brokers, without secrets.

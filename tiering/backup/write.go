@@ -130,6 +130,9 @@ func (k *Writer) readContent(id Series, s *seriesState) (seriesContent, error) {
 		snapshot := snapshotWithAllowedCredentials(k.cfg.Image(), k.cfg.Broker, s.access)
 		c := contentOf(snapshot, &snapshot.CreatedMs, false)
 		c.access = snapshot.Access
+		if k.cfg.Point != nil {
+			snapshot.Metadata = k.cfg.Point() // set after the digest, so that it causes no write (B5)
+		}
 		return c, nil
 	}
 	o, err := k.readGroupOffsets(int32(id))
@@ -320,7 +323,7 @@ func (k *Writer) updateBackupObject(ctx context.Context, id Series, s *seriesSta
 func (k *Writer) writeIfChanged(ctx context.Context, layout manifest.Layout, id Series, s *seriesState, trigger saveTrigger) error {
 	first := ObjectName{Generation: k.cfg.Ownership.Generation(), Series: id}
 	if !s.known {
-		if err := k.loadStoredBackupVersions(ctx, layout, first, s); err != nil {
+		if err := k.loadStoredBackupVersions(ctx, layout, first, s, trigger); err != nil {
 			return err
 		}
 	}
@@ -390,7 +393,9 @@ func (k *Writer) deleteOldBackupVersions(ctx context.Context, layout manifest.La
 }
 
 // loadStoredBackupVersions lists the versions of a backup object and reads the newest. A damaged version never counts as up to date.
-func (k *Writer) loadStoredBackupVersions(ctx context.Context, layout manifest.Layout, first ObjectName, s *seriesState) error {
+func (k *Writer) loadStoredBackupVersions(
+	ctx context.Context, layout manifest.Layout, first ObjectName, s *seriesState, trigger saveTrigger,
+) error {
 	s.names = nil
 	s.sum = digest{}
 	s.access = nil
@@ -405,7 +410,11 @@ func (k *Writer) loadStoredBackupVersions(ctx context.Context, layout manifest.L
 	last := s.names[max(0, len(s.names)-1):]
 	if first.Series == SnapshotSeries {
 		c, _, err := readNewestIntactObject[Snapshot](ctx, &reader{store: k.cfg.Store, layout: layout}, last)
+		if c != nil && trigger != onRecovery && k.cfg.MaySupersede != nil {
+			err = k.cfg.MaySupersede(c)
+		}
 		if c != nil {
+			c.Metadata = image.HistoryPoint{} // no part of the digest
 			s.sum, s.access = contentOf(c, &c.CreatedMs, false).sum, c.Access
 		}
 		return err

@@ -42,6 +42,10 @@ type Config struct {
 	Due   *due.Queue
 	Gate  Gate
 	Guard Guard
+	// Point returns Snapshot.Metadata. It may be nil.
+	Point func() image.HistoryPoint
+	// MaySupersede returns an error if the stored snapshot must stay the newest (recovery V17). It may be nil.
+	MaySupersede func(stored *Snapshot) error
 	// Queues reads the share groups' partition states from a partition of OffsetsTopic.
 	Queues func(partition int32, fn func(group.StoredQueue)) error
 	// NewQueues receives each partition of OffsetsTopic in which a share group's state was created or reset.

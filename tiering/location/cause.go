@@ -4,23 +4,37 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"strandline/tiering/manifest"
 )
 
-// ClaimedByDiskCopy reports whether this broker's highest claim is from a process that never ran
-// on this disk. It changes nothing. A store that fails, or takes longer than limit, gives false.
-func (o *Ownership) ClaimedByDiskCopy(ctx context.Context, limit time.Duration) bool {
-	record, err := o.loadClaimRecord()
-	if err != nil || len(record.Incarnations) == 0 {
-		return false
+// EarlierClaim is what a starting broker finds in the store. It is zero unless this cluster owns the store.
+type EarlierClaim struct {
+	// Claim is this broker's highest claim, or zero.
+	Claim
+	Layout manifest.Layout
+	// ByDiskCopy is set if the claim is from a process that never ran on this disk.
+	ByDiskCopy bool
+}
+
+// ReadEarlierClaim reads the owner and this broker's highest claim, each within limit. It changes nothing.
+func (o *Ownership) ReadEarlierClaim(ctx context.Context, limit time.Duration) (EarlierClaim, error) {
+	owner, found, err := o.PeekOwner(ctx, limit)
+	if err != nil || !found || owner.ClusterID != o.cfg.ClusterID {
+		return EarlierClaim{}, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	owner, found, err := o.PeekOwner(ctx, limit)
-	if err != nil || !found || owner.ClusterID != o.cfg.ClusterID {
-		return false
-	}
+	earlier := EarlierClaim{Layout: manifest.Layout{Store: o.cfg.Store.Location(), Location: owner.LocationID}}
 	last, err := o.lastClaim(ctx, "")
-	return err == nil && classifyLatestClaim(last, record.Incarnations[owner.LocationID]) == claimTakenOver
+	if err != nil || last == nil || last.ClusterID != o.cfg.ClusterID {
+		return earlier, err
+	}
+	earlier.Claim = *last
+	if record, err := o.loadClaimRecord(); err == nil { // the first renewal reports a damaged record
+		earlier.ByDiskCopy = classifyLatestClaim(last, record.Incarnations[owner.LocationID]) == claimTakenOver
+	}
+	return earlier, nil
 }
 
 // FoundDiskCopyAtStart reports whether this process never got its claim because a copy of its disks had claimed the store.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"strandline/metadata/image"
 	"strandline/tiering/manifest"
 )
 
@@ -36,6 +37,8 @@ type Claim struct {
 	RenewedMs int64 `json:"renewedMs"`
 	// IntervalMs is the time between renewals; 0: at most LeaseIntervalMax.
 	IntervalMs int64 `json:"intervalMs,omitempty"`
+	// Metadata is how far the metadata had got at the last renewal. Release 0.7 leaves it out.
+	Metadata image.HistoryPoint `json:"metadata,omitzero"`
 }
 
 // same reports whether c and other are the same claim, perhaps at different renewals.

@@ -34,6 +34,8 @@
 //   - O5 A store that nobody has configured is claimed only once the metadata depends on it,
 //     a caller needs the claim, or the store already belongs to this cluster. Until then
 //     the Ownership is dormant, and only reads.
+//   - O6 A claim says how far the metadata had got. A process neither claims nor uploads before
+//     the earlier claim has been checked for a restore of the disks (recovery V16).
 //   - S1 While tiered topics exist, a node with another store neither joins nor
 //     starts beside a running broker.
 //   - S2 The first tiered topic is refused while stores differ. For a directory it

@@ -37,7 +37,10 @@ type Config struct {
 	Metadata func() Metadata
 	// LastWriter finds the cluster that wrote the latest snapshot; see OwnershipConfig.
 	LastWriter func(context.Context, objstore.Store, manifest.Layout) (Owner, error)
-	Logger     *slog.Logger
+	// Point and AwaitRestoreCheck are as in LeaseConfig.
+	Point             func() image.HistoryPoint
+	AwaitRestoreCheck func(context.Context) error
+	Logger            *slog.Logger
 }
 
 // Gate decides whether a broker may upload to and delete from its object store. It combines the metadata, the store's ownership,
@@ -73,7 +76,14 @@ func (g *Gate) InitOwnership(clusterID string) *Ownership {
 	}
 	g.ownership = NewOwnership(OwnershipConfig{
 		Store: g.cfg.Store, ClusterID: clusterID, Logger: g.cfg.Logger, Expected: g.expectedLocation, LastWriter: g.cfg.LastWriter,
-		Lease:    LeaseConfig{Interval: renewalInterval, Broker: b.NodeID, Load: g.cfg.Files.loadClaims, Save: g.cfg.Files.saveClaims},
+		Lease: LeaseConfig{
+			Interval:          renewalInterval,
+			Broker:            b.NodeID,
+			Load:              g.cfg.Files.loadClaims,
+			Save:              g.cfg.Files.saveClaims,
+			Point:             g.cfg.Point,
+			AwaitRestoreCheck: g.cfg.AwaitRestoreCheck,
+		},
 		Together: len(b.Peers()) > 0 && g.cfg.Store.Location().IsBucket(), Needed: needed,
 	})
 	return g.ownership
@@ -158,7 +168,8 @@ func (g *Gate) ConfirmSweep(ctx context.Context) error {
 // SweepsDeletedTopics reports whether this broker removes the objects of deleted topics.
 // While the tier is off, it removes them only if they are in its own store.
 func (g *Gate) SweepsDeletedTopics() bool {
-	if g.ownership.Dormant() {
+	// A topic that restored disks list as deleted may have been brought back after their backup.
+	if g.ownership.Dormant() || g.cfg.Metadata().Image().RestoreAwaitsResume() {
 		return false
 	}
 	if g.TierIsOff() {

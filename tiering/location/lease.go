@@ -13,6 +13,7 @@ import (
 
 	"strandline/internal/cluster"
 	"strandline/internal/ratelimit"
+	"strandline/metadata/image"
 	"strandline/tiering/objstore"
 )
 
@@ -42,6 +43,10 @@ type LeaseConfig struct {
 	// exists. Save must make the record durable before it returns.
 	Load func() ([]byte, error)
 	Save func([]byte) error
+	// Point returns Claim.Metadata. It may be nil.
+	Point func() image.HistoryPoint
+	// AwaitRestoreCheck returns nil once the earlier claim may be superseded (O6). It may be nil.
+	AwaitRestoreCheck func(context.Context) error
 }
 
 type leaseState int8
@@ -297,6 +302,11 @@ func (o *Ownership) evaluateClaims(ctx context.Context, location string) error {
 	last, err := o.lastClaim(ctx, "")
 	if err != nil {
 		return err
+	}
+	if l.cfg.AwaitRestoreCheck != nil {
+		if err := l.cfg.AwaitRestoreCheck(ctx); err != nil {
+			return fmt.Errorf("waiting for the check for restored disks: %w", err)
+		}
 	}
 	known, watching := record.Incarnations[location], l.currentState() == leaseWatching
 	v := classifyLatestClaim(last, known)
@@ -557,6 +567,9 @@ func (o *Ownership) lastClaim(ctx context.Context, after string) (*Claim, error)
 
 func (o *Ownership) putClaim(ctx context.Context, c *Claim, ifAbsent bool) error {
 	c.Broker, c.IntervalMs = o.lease.cfg.Broker, o.lease.cfg.Interval.Milliseconds()
+	if point := o.lease.cfg.Point; point != nil {
+		c.Metadata = point()
+	}
 	return o.writeClaim(ctx, c, ifAbsent)
 }
 

@@ -16,15 +16,16 @@
 // segments from the manifests and footers in the object store. In a cluster, AdoptClusterMetadata
 // does the opposite: it fits the logs of a diverged node to the metadata.
 //
-// Guard withholds the partitions of a restored cluster until Service has repaired them.
+// RestoreCheck finds out at a start whether the disks were restored. Guard then has all topics held, and
+// withholds the partitions whose store is ahead until Service has repaired them.
 //
 // A recovery reads at most 500,000 partitions of a topic, and as many empty partitions in one run. It reads
 // about 3 million group offsets from one object, and 12 million in all. An invalid topic config counts as a
 // loss. The cluster notes the replication factor of 5,000 deleted topics; any other returns with the default
 // factor and without its queues.
 //
-// Owns: metadata-checkpoint in each log directory; comparison-pending, recovery-pending and
-// recovery-count in metadata.log.dir (FORMAT.md).
+// Owns: metadata-checkpoint in each log directory; comparison-pending, recovery-pending,
+// recovery-count and restore-found in metadata.log.dir (FORMAT.md).
 //
 // May not touch: records or segment objects; it only reads them. Service removes the final
 // manifests of an undeleted topic, and supersedes a manifest that names lost objects.
@@ -49,7 +50,7 @@
 //   - V9 A topic has no leader until its segments and group offsets are restored, and those
 //     offsets are in the store again. A run keeps no other state: the next one plans again,
 //     and finishes every such topic.
-//   - V10 After a start that suggests old metadata, a cluster's broker changes a tiered partition only
+//   - V10 After a start that suggests old metadata, a broker changes a tiered partition only
 //     once its store is known not to be ahead. The check lasts, across restarts, until that
 //     holds for every partition. A broker that finds one ahead has the others check.
 //   - V11 A recovery of chosen topics leaves the unrecovered state for a later run, also past another loss.
@@ -66,9 +67,14 @@
 //     chosen manifest's version, and the objects that differ from it. Carrying it out reads that
 //     manifest again, and stops if it is gone. Only an attachment may then take a later one.
 //     A loaded partition keeps its segments packed, and without their keys (candidate.go).
+//   - V16 Disks count as restored if the quorum lacks a command or an upload that the store names.
+//     Until that is ruled out or in the metadata, a broker does not claim the store (location O6)
+//     and expires no tiered record. Writes do not wait, and other deletions only for a bounded time.
+//   - V17 After a restore, a snapshot with later protection, retention, rights or schemas stays the
+//     newest, and `tier resume` is refused, until a recovery has read it.
 //
 // Goroutines: a Checkpointer and a Guard have one until Close. Run has a bounded number that end
-// with it, and so has each run of a Service.
+// with it, and so have a RestoreCheck and each run of a Service.
 //
 // Errors: ErrIncomplete if records would be lost; errors of the disk and the controller.
 package recovery

@@ -88,6 +88,9 @@ func (s *Service) plan(ctx context.Context, j *job, owner location.Owner, final 
 	if err != nil {
 		return nil, err
 	}
+	if len(j.Names) == 0 {
+		v.later = s.laterSnapshot(v.img, v.latestSnapshot())
+	}
 	return newPlan(v, j.Request, s.cfg.Broker, s.cfg.Store.Location().String()), nil
 }
 
@@ -159,6 +162,11 @@ func (s *Service) apply(ctx context.Context, j *job, p *planner) error {
 		}
 		s.cfg.Logger.Warn("topics were recovered from the object store; none of their records is deleted or compacted until you run `strandline tier resume`",
 			"topics", len(p.topics), "groups", p.plan.Groups, "losses", len(p.plan.Lost))
+	}
+	if p.plan.RestoredDisks {
+		if err := s.advanceRestore(ctx, p.img, request.RestoreRecovered); err != nil {
+			return err
+		}
 	}
 	if !p.inherits || p.plan.LeavesUnrecovered {
 		return nil

@@ -49,6 +49,11 @@ type GuardConfig struct {
 	// CatchUp waits until this broker has applied all metadata that the controller has committed.
 	CatchUp func(context.Context) error
 	Mesh    *peer.Mesh
+	Check   *RestoreCheck
+	// RepairIsFinal is Recovery.IsFinal.
+	RepairIsFinal bool
+	// ReservedSchemaIDs is how many schema ids to skip after a restore.
+	ReservedSchemaIDs int
 	// Released is called when the Guard stops blocking changes to a partition. It must not block.
 	Released func(cluster.TopicPartition)
 	Logger   *slog.Logger
@@ -61,6 +66,10 @@ type Guard struct {
 	cancel context.CancelFunc
 	done   sync.WaitGroup
 	raised chan struct{}
+	// settled is closed once the answer of the RestoreCheck has been carried out.
+	settled chan struct{}
+	started time.Time
+	warned  time.Time // when markRestore last logged a failure
 	// notified holds the epoch of each broker that was asked to compare. Only run uses it.
 	notified map[cluster.BrokerID]cluster.BrokerEpoch
 
@@ -72,15 +81,25 @@ type Guard struct {
 }
 
 // StartGuard starts a Guard, and checks whether the metadata may be older than the store. Call it before the logs are
-// opened, and before the claim is acquired, which recreates remote-claim.json. A standalone broker skips the check
-// and uses Recovery instead.
+// opened, and before the claim is acquired, which recreates remote-claim.json.
 func StartGuard(ctx context.Context, cfg GuardConfig) (*Guard, error) {
-	g := &Guard{cfg: cfg, raised: make(chan struct{}, 1), notified: map[cluster.BrokerID]cluster.BrokerEpoch{}, comparisons: storeComparisons{}}
-	if cause := g.reasonToCompareAtStart(ctx); cause != "" {
+	g := &Guard{
+		cfg:         cfg,
+		raised:      make(chan struct{}, 1),
+		settled:     make(chan struct{}),
+		started:     time.Now(),
+		notified:    map[cluster.BrokerID]cluster.BrokerEpoch{},
+		comparisons: storeComparisons{},
+	}
+	if cfg.RepairIsFinal {
+		g.removeComparisonPending()
+	}
+	if cause := g.reasonToCompareAtStart(); cause != "" {
 		if err := g.blockWritesUntilStoreCompared(cause); err != nil {
 			return nil, err
 		}
 	}
+	g.actOnRestoreCheck(ctx)
 	peer.Handle(cfg.Mesh, methodCompare, peer.InterBroker, func(_ context.Context, from peer.Identity, _ struct{}) (bool, error) {
 		return true, g.blockWritesUntilStoreCompared(fmt.Sprintf("broker %d has found the store ahead", from.Node))
 	})
@@ -99,15 +118,16 @@ func (g *Guard) comparisonPendingPath() string {
 	return path.Join(g.cfg.Files.MetadataDir, comparisonPendingFile)
 }
 
-func (g *Guard) reasonToCompareAtStart(ctx context.Context) string {
+func (g *Guard) reasonToCompareAtStart() string {
 	img := g.cfg.Metadata.Image()
 	switch _, err := g.cfg.Files.FS.Stat(g.comparisonPendingPath()); {
-	case !img.Clustered(), g.cfg.Broker.Store.Attached: // a source's store is always ahead
+	case g.cfg.Broker.Store.Attached: // a source's store is always ahead
 	case err == nil:
 		return "an earlier start has not finished the comparison"
+	case !img.Clustered(): // Recovery has dealt with the other causes
 	case g.cfg.Files.ClaimRecordRemoved():
 		return causeClaimRecordRemoved
-	case len(g.guardedPartitions(img)) > 0 && g.cfg.Ownership.ClaimedByDiskCopy(ctx, startupStoreResponseTimeout):
+	case len(g.guardedPartitions(img)) > 0 && g.cfg.Check.foundDiskCopy():
 		return causeForeignClaim
 	}
 	return ""
@@ -135,13 +155,17 @@ func (g *Guard) blockWritesUntilStoreCompared(cause string) error {
 func (g *Guard) endComparison() {
 	g.causeMu.Lock()
 	defer g.causeMu.Unlock()
+	g.removeComparisonPending()
+	g.active.Store(false)
+	clear(g.notified)
+	g.cfg.Logger.Info("the metadata of every tiered partition matches the object store")
+}
+
+func (g *Guard) removeComparisonPending() {
 	err := g.cfg.Files.FS.Remove(g.comparisonPendingPath())
 	if err = cmp.Or(err, g.cfg.Files.FS.SyncDir(g.cfg.Files.MetadataDir)); err != nil && !errors.Is(err, os.ErrNotExist) {
 		g.cfg.Logger.Warn("the next start will compare the metadata with the object store again", "err", err)
 	}
-	g.active.Store(false)
-	clear(g.notified)
-	g.cfg.Logger.Info("the metadata of every tiered partition matches the object store")
 }
 
 // Withheld returns an error if the partition's metadata may be older than the store. The partition must then not be
@@ -152,6 +176,8 @@ func (g *Guard) Withheld(tp cluster.TopicPartition) error {
 	}
 	if t, ok := g.cfg.Metadata.Image().TopicByID(tp.Topic); ok && !t.Tiered {
 		return nil
+	} else if ok && t.Name == cluster.SchemasTopic && g.restoreIsUnmarked() {
+		return ErrNotComparedWithStore // the reserved ids are not skipped yet
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -223,9 +249,10 @@ func (g *Guard) guardedPartitions(img *image.Image) []guardedPartition {
 
 func (g *Guard) run(ctx context.Context) {
 	lost := g.cfg.Ownership.Lost()
+	answered := g.cfg.Check.answered
 	for {
 		var next <-chan time.Time
-		if g.active.Load() {
+		if g.active.Load() || g.restoreIsUnmarked() {
 			next = time.After(storeComparisonInterval)
 		}
 		select {
@@ -239,8 +266,11 @@ func (g *Guard) run(ctx context.Context) {
 				}
 			}
 		case <-g.raised:
+		case <-answered:
+			answered = nil
 		case <-next:
 		}
+		g.actOnRestoreCheck(ctx)
 		if g.active.Load() {
 			g.compareDuePartitions(ctx)
 		}
@@ -261,7 +291,7 @@ func (g *Guard) compareDuePartitions(ctx context.Context) {
 	switch ahead, waiting, _ := g.countBlockedPartitions(g.guardedPartitions(g.cfg.Metadata.Image())); {
 	case ahead > 0:
 		g.notifyOtherBrokers(ctx)
-	case waiting == 0:
+	case waiting == 0 && !g.restoreIsUnmarked():
 		// A node that was away may not know every topic yet.
 		catching, cancel := context.WithTimeout(ctx, attemptTimeout)
 		defer cancel()
@@ -287,7 +317,7 @@ func (g *Guard) compareAll(ctx context.Context, due []guardedPartition) {
 		work.Go(func() error {
 			c := storeComparison{epoch: p.epoch, err: storeErr}
 			if owned && storeErr == nil {
-				c.ahead, c.err = g.compare(ctx, w, p.tp, limit)
+				c.ahead, c.err = compareWithStore(ctx, w, g.cfg.Metadata, g.cfg.CatchUp, p.tp, limit)
 			}
 			c.at = time.Now()
 			g.mu.Lock()
@@ -304,9 +334,10 @@ func (g *Guard) compareAll(ctx context.Context, due []guardedPartition) {
 	_ = work.Wait() // each error is recorded with its partition's comparison
 }
 
-// compare reports whether a partition's objects are newer than its metadata, using the same logic as `tier recover`.
-func (g *Guard) compare(
-	ctx context.Context, w manifest.Writer, tp cluster.TopicPartition, limit *listingLimit,
+// compareWithStore reports whether a partition's objects are newer than its metadata, by the logic of `tier recover`.
+func compareWithStore(
+	ctx context.Context, w manifest.Writer, meta watch.Watch, catchUp func(context.Context) error,
+	tp cluster.TopicPartition, limit *listingLimit,
 ) (ahead bool, _ error) {
 	// List first and catch up afterwards. In the other order, an ordinary upload in between would be in the listing but not
 	// in the catalog, and the store would seem to be ahead.
@@ -318,10 +349,10 @@ func (g *Guard) compare(
 	p := l.load()
 	catching, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
-	if err := g.cfg.CatchUp(catching); err != nil { // afterwards the catalog has every listed upload, unless it is outdated
+	if err := catchUp(catching); err != nil { // afterwards the catalog has every listed upload, unless it is outdated
 		return false, err
 	}
-	known := g.cfg.Metadata.Catalog()
+	known := meta.Catalog()
 	if sum, ok := known.Summary(tp); ok {
 		p.summary = sum
 	}

@@ -34,6 +34,7 @@ type planner struct {
 	Request
 	*storeScan
 	window time.Duration
+	self   cluster.BrokerID
 	// static and defaults are this cluster's static and dynamic broker configs, as they will be after the recovery.
 	static, defaults map[string]string
 	topicDefaults    config.TopicDefaults
@@ -64,6 +65,7 @@ type planner struct {
 func newPlanner(v *storeScan, r Request, b config.Broker, store string) *planner {
 	p := &planner{
 		Request: r, storeScan: v, window: v.img.RecoveryWindow(b.TierRecoveryWindow), generation: v.owner.Generation,
+		self:   cluster.BrokerID(b.NodeID),
 		static: v.img.WithRegisteredTopicDefaults(b.Static), defaults: mergeConfigs(v.img.BrokerConfig(cluster.NoBroker), nil),
 		plan:     Plan{Store: store, Topics: []PlanTopic{}, Lost: []Loss{}, Obstacles: []string{}, Warnings: []string{}},
 		counters: request.RaiseCounters{LeaderEpochs: map[cluster.TopicPartition]cluster.LeaderEpoch{}, NextProducerID: v.img.NextProducerID()},
@@ -83,6 +85,7 @@ func newPlan(v *storeScan, r Request, b config.Broker, store string) *planner {
 	p.inherits = p.plan.TakesOverFrom != "" || v.img.RecoveryUnfinished()
 	p.recoversAll = p.inherits && len(r.Names) == 0 && !r.AbandonUnrecovered
 	p.plan.Whole = p.recoversAll
+	p.plan.RestoredDisks = v.img.RestoreAwaitsResume() && len(r.Names) == 0
 	p.findEarlierBackups()
 	if p.inherits && len(p.earlierBackups) > 0 { // the lost cluster kept its deleted topics for its own window
 		p.window = max(p.window, config.RecoveryWindow(p.earlierBackups[0].Snapshot.BrokerConfigs, 0))
@@ -100,6 +103,7 @@ func newPlan(v *storeScan, r Request, b config.Broker, store string) *planner {
 		p.planTopic(t)
 	}
 	p.planMirrorTopics()
+	p.planLaterSettings()
 	p.planProtectedTopics()
 	p.checkReplicaLimits()
 	p.warnOfConfigDifferences()

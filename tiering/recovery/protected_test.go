@@ -47,3 +47,40 @@ func TestARepairNamesProtectedTopicsAmongItsLosses(t *testing.T) {
 	p := repairPlan{partitions: []*partitionPlan{part}}
 	require.Equal(t, []string{"offsets 3 to 4 of t-0 (a protected topic)"}, p.losses())
 }
+
+func TestRestoredDisksTakeWhatKeepsMoreFromTheSnapshot(t *testing.T) {
+	type configs = map[string]string
+	for name, c := range map[string]struct{ backup, later, want configs }{
+		"unchanged": {configs{"retention.ms": "5"}, configs{"retention.ms": "5"}, nil},
+		"compacted": {configs{policyKey: "compact"}, configs{policyKey: "compact"}, nil},
+		"shorter":   {configs{"retention.ms": "5"}, configs{"retention.ms": "4"}, nil},
+		"longer":    {configs{"retention.ms": "5"}, configs{"retention.ms": "6"}, configs{"retention.ms": "6"}},
+		"inherited": {configs{"retention.bytes": "5"}, nil, configs{"retention.bytes": "-1"}},
+		"policy":    {nil, configs{policyKey: "compact"}, configs{"retention.ms": "-1"}},
+		"protected": {nil, configs{config.ProtectionKey: "true"}, configs{config.ProtectionKey: "true"}},
+	} {
+		w, later := newWorld(t, "c", 1, nil), newWorld(t, "c", 1, nil)
+		w.create("t", 1, c.backup)
+		later.create("t", 1, c.later)
+		v := w.survey(later)
+		v.later = v.latestSnapshot()
+		p := newPlan(v, Request{}, w.broker, "")
+		if c.want == nil {
+			require.Empty(t, p.configs, name)
+			require.Empty(t, p.plan.Warnings, name)
+			continue
+		}
+		require.Len(t, p.configs, 1, name)
+		require.Equal(t, opsThatSet(c.want), p.configs[0].Ops, name)
+	}
+}
+
+func TestRestoredDisksLearnOfALongerRecoveryWindow(t *testing.T) {
+	w := newWorld(t, "c", 1, nil)
+	v := w.survey(w)
+	v.later = v.latestSnapshot()
+	v.later.BrokerConfigs = map[string]string{"remote.recovery.window.ms": "86400000"}
+	warnings := newPlan(v, Request{}, w.broker, "").plan.Warnings
+	require.Len(t, warnings, 1)
+	require.Contains(t, warnings[0], "86400000")
+}

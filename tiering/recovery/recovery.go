@@ -62,6 +62,8 @@ type Recovery struct {
 	logsPredateRepair bool
 	// rescan is Options.Rescan.
 	rescan bool
+	// final is returned by IsFinal.
+	final bool
 }
 
 func (r *Recovery) self() cluster.BrokerID { return cluster.BrokerID(r.cfg.Broker.NodeID) }
@@ -130,8 +132,10 @@ func (r *Recovery) writeNumberFile(name string, n uint64) error {
 }
 
 // Run repairs the metadata if necessary, and reports whether it was out of date. If nothing on disk suggests a
-// problem, Run checks the store only briefly, and succeeds even if the store does not respond.
-func (r *Recovery) Run(ctx context.Context, store objstore.Store, o Options) (repaired bool, err error) {
+// problem, Run succeeds even if the store does not respond.
+func (r *Recovery) Run(
+	ctx context.Context, store objstore.Store, check *RestoreCheck, o Options,
+) (repaired bool, err error) {
 	defer func() { r.survey, r.saved.Topics = logdir.Inventory{}, nil }() // the Checkpointer keeps r alive
 	if r.cfg.Metadata.Image().Clustered() {
 		return false, nil // a cluster's metadata is never repaired from one node's logs (V4)
@@ -145,7 +149,8 @@ func (r *Recovery) Run(ctx context.Context, store objstore.Store, o Options) (re
 		return false, nil // `tier recover` has yet to finish (V9)
 	}
 	holes := r.hasTieredOffsetGaps()
-	if !r.behind && !holes && !o.Rescan && !r.storeIsAhead(ctx, store) {
+	suspect := r.behind || holes || o.Rescan || check.foundRestore()
+	if !suspect && !(check.claimLacksIndex() && r.storeIsAhead(ctx, store)) {
 		return false, nil
 	}
 	r.cfg.Logger.Warn("metadata.log.dir may be older than the logs or the object store; comparing it with both",
@@ -201,8 +206,13 @@ func (r *Recovery) Run(ctx context.Context, store objstore.Store, o Options) (re
 		}
 	}
 	r.cfg.Logger.Info("metadata.log.dir matches the logs", "segments_restored", segments)
+	r.final = o.AcceptLoss || (storeErr == nil && (r.behind || o.Rescan || check.foundDiskCopy()))
 	return r.behind || segments > 0, nil
 }
+
+// IsFinal reports whether Run has decided for the local logs wherever the store still differs, so that a Guard need not
+// compare them. The logs are then newer than the metadata, the operator has chosen them, or a copy has the store.
+func (r *Recovery) IsFinal() bool { return r.final }
 
 func joinFirstFewRanges(all []string) string {
 	const few = 5

@@ -58,6 +58,8 @@ type Plan struct {
 	LeavesUnrecovered bool        `json:"restWaits"`
 	Topics            []PlanTopic `json:"topics"`
 	Groups            int         `json:"groups"`
+	// RestoredDisks is set if the plan covers a cluster on restored disks, whose topics all wait for `tier resume`.
+	RestoredDisks bool `json:"restoredDisks,omitempty"`
 	// Credentials, ACLs and Quotas count the entries that this cluster lacks.
 	Credentials int             `json:"credentials"`
 	ACLs        int             `json:"acls"`

@@ -25,6 +25,8 @@ type storeScan struct {
 	topics  map[cluster.TopicID]map[int32]*scannedPartition
 	now     time.Time
 	limits  moves.ReplicaLimits // this broker's own replica limit
+	// later is the snapshot that this cluster wrote after the backup of its restored disks, or nil.
+	later *backup.Snapshot
 
 	adding sync.Mutex // guards topics while the store is read
 }

@@ -30,6 +30,9 @@ type ServiceConfig struct {
 	Store     objstore.Store
 	Ownership *location.Ownership
 	Metadata  watch.Watch
+	History   History
+	// StoreAhead is Guard.Ahead.
+	StoreAhead func() error
 	// StoresDiffer returns an error if the brokers are known to have different stores. Only an attachment calls it.
 	StoresDiffer func() error
 	// ReplicaLimit returns this broker's limit of replicas, which the image lacks for a lone broker.
@@ -241,15 +244,23 @@ func (s *Service) Resume(ctx context.Context, _ url.Values) (any, error) {
 	if img.Recovering() || len(img.TopicsWithHold(cluster.HoldOffline)) > 0 {
 		return nil, errors.New("the recovery has not finished; run `strandline tier recover --execute` first")
 	}
+	if img.RestoreAwaitsRecovery() {
+		if err := s.mayResumeWithoutRecovery(ctx); err != nil {
+			return nil, err
+		}
+	}
 	resumed, ease := ResumeResponse{Topics: []string{}}, request.EaseHolds{To: cluster.NoHold}
 	for t := range img.Topics() {
 		if t.Hold == cluster.HoldDeletion {
 			resumed.Topics, ease.Topics = append(resumed.Topics, t.Name), append(ease.Topics, t.ID)
 		}
 	}
-	if len(ease.Topics) == 0 {
-		return resumed, nil
+	var err error
+	if len(ease.Topics) > 0 {
+		_, err = s.submit(ctx, ease)
 	}
-	_, err := s.submit(ctx, ease)
+	if err == nil && img.RestoreAwaitsResume() {
+		err = s.advanceRestore(ctx, img, request.RestoreResumed)
+	}
 	return resumed, err
 }

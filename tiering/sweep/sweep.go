@@ -62,6 +62,8 @@ type Config struct {
 	// Responsible reports whether this is the one broker that currently cleans up deleted topics and runs Scrub. It is called
 	// only when there is such work.
 	Responsible func() bool
+	// KeepsRecords reports whether a topic's retention must wait for now. It may be nil.
+	KeepsRecords func(cluster.TopicID) bool
 	// ReportBadObject is called for each live object that a scrub finds missing or of another size. It may be nil.
 	ReportBadObject func(cluster.TopicPartition, catalog.Segment, error)
 	// Clustered reports whether there may be other brokers. Nil: never.
@@ -258,6 +260,8 @@ func (s *Sweeper) sweepOnce(ctx context.Context) {
 			return now
 		case ok && t.Hold != cluster.NoHold:
 			return due.Never
+		case s.cfg.KeepsRecords != nil && s.cfg.KeepsRecords(tp.Topic):
+			return now
 		}
 		next := now
 		s.runWithBackoff(r.Topic(), tp, func() error {

@@ -225,6 +225,10 @@ func printLossesAndWarnings(w io.Writer, p *recovery.Plan) {
 // nextStepsText tells the user what to do after a successful `tier recover`.
 func nextStepsText(c *client.Flags, r recovery.Request, p *recovery.Plan) string {
 	switch topics := len(p.Topics) + p.HiddenTopics; {
+	case p.RestoredDisks && r.Execute:
+		return "The restored disks have caught up with the store. Nothing is deleted or compacted yet.\n" +
+			"Check the warnings and the topics' retention, then run:\n  " + c.Command("tier resume")
+	case p.RestoredDisks: // the plan has to be carried out even without topics
 	case topics == 0 && p.TakesOverFrom == "" && !p.Whole && !r.AbandonUnrecovered:
 		return "No topic needs a recovery. Within remote.recovery.window.ms, --topic NAME brings back a deleted topic.\n" +
 			"For records that retention, a trim or compaction has removed, see --as-of in `strandline tier attach --help`."

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -28,6 +29,7 @@ type observed struct {
 func (c *Cluster) observe(ctx context.Context) {
 	seen := map[string]*observed{}
 	var index uint64
+	var restores uint32
 	for ; ctx.Err() == nil; time.Sleep(observeEvery) {
 		for _, m := range c.machines {
 			node := m.readyNode()
@@ -39,6 +41,10 @@ func (c *Cluster) observe(ctx context.Context) {
 			}
 			img := node.Image()
 			index = img.Index()
+			if img.RestoreNumber() > restores { // no fault puts old disks back
+				restores = img.RestoreNumber()
+				c.noteDifference("", errors.New("the cluster takes its disks for restored ones"))
+			}
 			for topic := range img.Topics() {
 				if len(topic.Partitions) > 1 {
 					continue // a predecessor of the workload's topic

@@ -237,6 +237,14 @@ groups:
           summary: "The backup of {{ $labels.instance }} in the store is {{ $value | humanizeDuration }} further behind than it should be."
           remedy: "Run `strandline tier status`, which shows what would be lost and why; then run `strandline tier flush`."
 
+      - alert: StrandlineDisksRestored
+        expr: max by (job) (strandline_remote_restore_pending) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The cluster runs on restored disks, so retention and compaction are paused."
+          remedy: "Run `strandline tier recover --execute`, check its warnings, and run `strandline tier resume`."
+
       - alert: StrandlineTopicsNotBackedUp
         expr: max by (job) (strandline_remote_uncovered_topics) > 0
         for: 1h

@@ -1,0 +1,196 @@
+package recovery
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/integration/kit"
+	"strandline/tiering/recovery"
+)
+
+const restoredText = "the disks were restored"
+
+// snapshotDisks copies the disks of the running nodes. restore kills the nodes and puts the copies back.
+func (s *site) snapshotDisks() (restore func()) {
+	var saved []string
+	for _, node := range s.Nodes {
+		node.Freeze()
+	}
+	for i, node := range s.Nodes {
+		saved = append(saved, s.t.TempDir())
+		copyFolder(s.t, node.Dir, saved[i])
+	}
+	for _, node := range s.Nodes {
+		node.Signal(syscall.SIGCONT)
+	}
+	return func() {
+		s.KillAll()
+		for i, node := range s.Nodes {
+			s.Wipe(int32(i + 1))
+			copyFolder(s.t, saved[i], node.Dir)
+		}
+	}
+}
+
+// requireNoRestore flushes first, which needs the answer of the check for restored disks.
+func (s *site) requireNoRestore() {
+	s.t.Helper()
+	s.flush()
+	s.awaitCheck("")
+	for _, node := range s.Nodes {
+		require.Zero(s.t, node.Metric("strandline_remote_restore_pending"))
+	}
+}
+
+func TestSnapshotsOfRunningDisksAreNoticed(t *testing.T) {
+	t.Parallel()
+	for _, brokers := range []int{1, 3} {
+		t.Run(fmt.Sprint(brokers), func(t *testing.T) {
+			t.Parallel()
+			_, store := folderStore(t)
+			store["schema.registry.listeners"] = "http://127.0.0.1:0"
+			s := startSite(t, brokers, store)
+			s.create("t", 1)
+			s.create("local", 1, "remote.storage.enable=false", "retention.ms=86400000")
+			s.fill("t", 1, 1, "early")
+			s.register("a")
+			_, stderr, code := s.Node(1).CLI("a-long-password\n", "user", "set", "mallory")
+			require.Zero(t, code, stderr)
+			s.flush("t")
+			restore := s.snapshotDisks()
+			s.fill("t", 1, 1, "late")
+			used := s.register("b")
+			s.run("user", "delete", "mallory")
+			s.run("topic", "alter", "local", "--config", "retention.ms=-1", "--config", "deletion.protection=true")
+			s.flush("t")
+			want := s.records("t")
+			restore()
+			s.Start()
+
+			s.awaitCheck("strandline tier recover --execute")
+			require.EqualValues(t, 1, s.Node(1).Metric("strandline_remote_restore_pending"))
+			s.refused("tier recover --execute", "tier", "resume")
+			warnings := strings.Join(s.recover("--execute").Warnings, "\n")
+			require.Contains(t, warnings, "mallory")
+			require.Contains(t, warnings, "deletion.protection:true retention.ms:-1")
+			require.Contains(t, s.run("topic", "describe", "local"), "deletion.protection")
+			require.Equal(t, want, s.records("t"))
+			require.Greater(t, s.register("c"), used)
+			s.awaitCheck(restoredText)
+			require.Contains(t, s.run("tier", "resume", "-o", "json"), `"local"`)
+
+			// The claims may still be those of the lost history.
+			s.KillAll()
+			s.Start()
+			s.requireNoRestore()
+		})
+	}
+}
+
+func TestARestoreIsNoticedOnceTheStoreAnswers(t *testing.T) {
+	t.Parallel()
+	dir, store := folderStore(t)
+	s := startSite(t, 1, store)
+	s.create("t", 1)
+	s.create("other", 1)
+	s.flush()
+	restore := s.snapshotDisks()
+	s.fill("t", 1, 1, "late")
+	s.flush("t")
+	want := s.records("t")
+	restore()
+	repair := garbleOwner(t, dir)
+	s.Start()
+	for i := range 20 { // raises the index past the claim's
+		s.create(fmt.Sprint("new-", i), 1)
+	}
+	s.fill("other", 1, 1, "meanwhile")
+	s.KillAll()
+	s.Start()
+	repair()
+	s.awaitRefusal("t", recovery.ErrStoreAhead)
+	s.recover("--execute")
+	require.Equal(t, want, s.records("t"))
+	s.run("tier", "resume")
+	s.requireNoRestore()
+}
+
+func TestARestoreIsNoticedAlthoughTheClaimLags(t *testing.T) {
+	t.Parallel()
+	for cause, lagging := range map[string][]string{
+		"the store's snapshot":    {"/owner/"},
+		"the store has an upload": {"/owner/", "/backup/"},
+	} {
+		dir, store := folderStore(t)
+		s := startSite(t, 1, store)
+		s.create("t", 1)
+		s.flush()
+		eachLaggingFile := func(visit func(name string)) {
+			for _, name := range filesIn(t, dir, "0000000000") {
+				for _, folder := range lagging {
+					if strings.Contains(name, folder) {
+						visit(name)
+					}
+				}
+			}
+		}
+		earlier := map[string][]byte{}
+		s.Node(1).Freeze()
+		eachLaggingFile(func(name string) {
+			data, err := os.ReadFile(name)
+			require.NoError(t, err)
+			earlier[name] = data
+		})
+		restore := s.snapshotDisks()
+		s.fill("t", 1, 1, "late")
+		s.flush("t")
+		restore()
+		eachLaggingFile(func(name string) { require.NoError(t, os.Remove(name)) })
+		for name, data := range earlier {
+			require.NoError(t, os.WriteFile(name, data, 0o600))
+		}
+		s.Start()
+		kit.Eventually(t, kit.ClusterTimeout, cause, func() bool { return strings.Contains(s.Node(1).Log(), cause) })
+	}
+}
+
+func TestOrdinaryFailuresAreNoRestore(t *testing.T) {
+	t.Parallel()
+	_, store := folderStore(t)
+	s := startSite(t, 3, store)
+	s.create("t", 3)
+	s.flush()
+	third, saved := s.Node(3), t.TempDir()
+	third.Freeze()
+	copyFolder(t, third.Dir, saved)
+	third.Signal(syscall.SIGCONT)
+	s.fill("t", 3, 1, "first")
+	s.flush("t")
+
+	// One disk is old, but the quorum has its history.
+	third.Kill()
+	s.Wipe(3)
+	copyFolder(t, saved, third.Dir)
+	s.Start(3)
+	s.requireNoRestore()
+
+	// All nodes crash, and one gets an empty disk.
+	s.fill("t", 3, 1, "second")
+	s.KillAll()
+	s.Wipe(3)
+	s.Start()
+	s.requireNoRestore()
+
+	// A new cluster recovers from the store, and crashes.
+	s.KillAll()
+	s = startSite(t, 1, store)
+	s.recover("--execute")
+	s.KillAll()
+	s.Start()
+	s.requireNoRestore()
+}

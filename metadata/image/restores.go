@@ -1,0 +1,57 @@
+package image
+
+import (
+	"strconv"
+
+	"strandline/internal/cluster"
+	"strandline/metadata/command"
+	"strandline/metadata/request"
+)
+
+const (
+	// restorePseudoBroker is the fake broker id whose configs describe the last start from restored disks.
+	restorePseudoBroker cluster.BrokerID = -30
+
+	restoreNumberKey = "number"
+	restoreStageKey  = "stage"
+)
+
+// HistoryPoint names a committed metadata command. Claims and snapshots carry one to the object store, so that a
+// cluster can tell whether it has lost commands. The zero value means unknown.
+type HistoryPoint struct {
+	Index uint64 `json:"index"`
+	// EpochStart and EpochSum are the index and checksum of the first command of that controller epoch. Restored disks
+	// use indexes again, but never that command. If EpochSum is 0, the epoch began at or before EpochStart.
+	EpochStart uint64 `json:"epochStart"`
+	EpochSum   uint32 `json:"epochSum"`
+	// Restores is Image.RestoreNumber at that command.
+	Restores uint32 `json:"restores,omitempty"`
+}
+
+// RestoreNumber identifies the last restore of disks that the cluster has noticed. It is 0 without one, and only rises.
+func (i *Image) RestoreNumber() uint32 {
+	number, _ := strconv.ParseUint(i.configs[restorePseudoBroker][restoreNumberKey], 10, 32)
+	return uint32(number)
+}
+
+// RestoreStage says how far the operator has dealt with that restore. It is 0 without one.
+func (i *Image) RestoreStage() request.RestoreStage {
+	stage, _ := strconv.Atoi(i.configs[restorePseudoBroker][restoreStageKey])
+	return request.RestoreStage(stage)
+}
+
+// RestoreAwaitsRecovery reports whether the store may have later state than the cluster's restored disks.
+func (i *Image) RestoreAwaitsRecovery() bool { return i.RestoreStage() == request.RestoreNoticed }
+
+// RestoreAwaitsResume reports whether the cluster runs on restored disks, and `tier resume` has not run since.
+func (i *Image) RestoreAwaitsResume() bool {
+	return i.RestoreAwaitsRecovery() || i.RestoreStage() == request.RestoreRecovered
+}
+
+// RestoreRecords returns the records that set RestoreNumber and RestoreStage.
+func RestoreRecords(number uint32, stage request.RestoreStage) []command.Record {
+	return pseudoBrokerConfigRecords(restorePseudoBroker, []command.ConfigChange{
+		{Key: restoreNumberKey, Value: strconv.FormatUint(uint64(number), 10)},
+		{Key: restoreStageKey, Value: strconv.Itoa(int(stage))},
+	})
+}
