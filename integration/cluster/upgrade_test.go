@@ -56,6 +56,7 @@ func TestRollingUpgrade(t *testing.T) {
 	u.start(1, "")
 	u.damaged.records()
 	u.clients.stopAndCheck()
+	require.Zero(t, u.Node(1).Metric("strandline_remote_restore_pending"), "going back and forth is no restore")
 	require.Equal(t, level, u.Node(1).Feature(levelFeature))
 	_, err := u.clients.admin.DeleteTopic(t.Context(), "ledger")
 	require.ErrorIs(t, err, kerr.PolicyViolation)

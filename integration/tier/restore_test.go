@@ -166,6 +166,7 @@ func TestOlderMetadataIsRepaired(t *testing.T) {
 			require.EqualValues(t, 33, committed["grown"][0].At)
 			b.offload("recreated", 50, 70) // under its own configs
 			b.requireCountersRiseAt("recreated", 50)
+			b.resumeDeletions()
 			b.awaitDeletes(store, "later")
 			require.NotContains(t, b.Log(), "level=ERROR")
 			b.again(true)

@@ -111,6 +111,7 @@ func TestOlderMetadataTakesTheCompactedManifest(t *testing.T) {
 			restore()
 
 			b.resume()
+			b.resumeDeletions()
 			b.requireRows(75)
 			b.awaitIdle(70)
 			require.Equal(t, keys, b.liveKeys())
@@ -141,6 +142,7 @@ func TestMetadataFromBeforeAnImportIsRepaired(t *testing.T) {
 	restore()
 
 	b.resume()
+	b.resumeDeletions()
 	b.requireRows(35)
 	b.awaitIdle(35)
 	require.Equal(t, keys, b.liveKeys())
@@ -164,6 +166,7 @@ func TestRestoredSnapshotOfATableFollowsTheStore(t *testing.T) {
 	b.refusesToStart("has compacted later records", "t-0")
 	b.removeFiles("logs/t-0")
 	b.resume()
+	b.resumeDeletions()
 	b.writeRows(70, 85)
 	b.awaitIdle(80)
 	b.requireRows(85)

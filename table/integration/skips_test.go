@@ -132,6 +132,7 @@ func TestRestoredDisksStopTheTableAfterCompaction(t *testing.T) {
 	require.NoError(t, os.RemoveAll(s.broker.Dir))
 	require.NoError(t, exec.Command("cp", "-a", backup, s.broker.Dir).Run())
 	s.broker.MustStart()
+	s.cli("", "tier", "resume")
 	put("d=new\ne=replaced\ne=new")
 	kit.Eventually(t, waitTimeout, "compaction removes the record at the table's last offset", func() bool {
 		return !strings.Contains(s.cli("", "consume", "users", "--offset", "0", "--exit-at-end"), "replaced")

@@ -16,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"strandline/metadata/image"
 	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
 	"strandline/tiering/objstore/mem"
@@ -77,7 +78,7 @@ func TestClaimObjects(t *testing.T) {
 	good := `{"format":1,"clusterId":"c","broker":2,"number":3,"incarnation":"x","renewals":4,"released":true,"renewedMs":5}`
 	c, err := DecodeClaim("k", []byte(good))
 	require.NoError(t, err)
-	require.Equal(t, Claim{1, "c", 2, 3, "x", 4, true, 5, 0}, c)
+	require.Equal(t, Claim{1, "c", 2, 3, "x", 4, true, 5, 0, image.HistoryPoint{}}, c)
 	for _, bad := range []string{"", "{}", "[]", `{"format":1,"clusterId":"c","number":3}`, `{"format":1,"clusterId":"c","incarnation":"x"}`, good[:40]} {
 		_, err := DecodeClaim("k", []byte(bad))
 		require.ErrorIs(t, err, manifest.ErrCorrupt, bad)

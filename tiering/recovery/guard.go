@@ -174,7 +174,7 @@ func (g *Guard) Withheld(tp cluster.TopicPartition) error {
 	if !g.active.Load() {
 		return nil
 	}
-	if t, ok := g.cfg.Metadata.Image().TopicByID(tp.Topic); ok && !t.Tiered {
+	if t, ok := g.cfg.Metadata.Image().TopicByID(tp.Topic); ok && !g.guards(t) {
 		return nil
 	} else if ok && t.Name == cluster.SchemasTopic && g.restoreIsUnmarked() {
 		return ErrNotComparedWithStore // the reserved ids are not skipped yet
@@ -182,6 +182,15 @@ func (g *Guard) Withheld(tp cluster.TopicPartition) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.comparisons.writeBlockReason(tp)
+}
+
+// guards reports whether a topic is compared with the store. After a restore that includes untiered topics, which may
+// have been tiered since the backup.
+func (g *Guard) guards(t *image.Topic) bool {
+	if t.Tiered || cluster.IsCoordinatorTopic(t.Name) {
+		return t.Tiered
+	}
+	return g.restoreIsUnmarked() || g.cfg.Metadata.Image().RestoreAwaitsRecovery()
 }
 
 // Problem returns an error that summarizes the blocked partitions, or nil. It ignores topics under
@@ -229,12 +238,12 @@ type guardedPartition struct {
 	epoch cluster.LeaderEpoch
 }
 
-// guardedPartitions lists all tiered partitions of the cluster, since any may move to this broker, starting with those it leads.
+// guardedPartitions lists the guarded partitions of the cluster, since any may move to this broker, starting with those it leads.
 // It adds one extra partition per topic: objects for that partition show that the topic has grown since the backup.
 func (g *Guard) guardedPartitions(img *image.Image) []guardedPartition {
 	var led, others []guardedPartition
 	for t := range img.Topics() {
-		for i := 0; t.Tiered && i <= len(t.Partitions); i++ {
+		for i := 0; g.guards(t) && i <= len(t.Partitions); i++ {
 			state := t.Partitions[min(i, len(t.Partitions)-1)]
 			p := guardedPartition{cluster.TopicPartition{Topic: t.ID, Partition: int32(i)}, t, state.LeaderEpoch}
 			if i < len(t.Partitions) && state.Leader == cluster.BrokerID(g.cfg.Broker.NodeID) {

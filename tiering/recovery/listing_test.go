@@ -64,13 +64,13 @@ func TestAGuardHoldsFewObjectsAtATime(t *testing.T) {
 			w := s.source.w
 			w.Store = reportingStore{w.Store, j}
 			caughtUp, results := make(chan error), make(chan bool)
-			g := &Guard{cfg: GuardConfig{Metadata: s, CatchUp: func(context.Context) error { return <-caughtUp }}}
+			catchUp := func(context.Context) error { return <-caughtUp }
 			limit := newListingLimit(listedMax)
 			for n := range int32(partitions) {
 				part := s.source.at("t", n)
 				part.fill("t", objects-1)
 				go func() {
-					ahead, _ := g.compare(t.Context(), w, part.tp, limit)
+					ahead, _ := compareWithStore(t.Context(), w, s, catchUp, part.tp, limit)
 					results <- ahead
 				}()
 			}
