@@ -49,6 +49,9 @@ func DescribeError(err error) string {
 		return err.Error()
 	}
 	if dns := (*net.DNSError)(nil); errors.As(err, &dns) {
+		if dns.IsTimeout {
+			return fmt.Sprintf("no address is known for host %q: the name server did not answer in time", dns.Name)
+		}
 		return fmt.Sprintf("no address is known for host %q: -b wants host:port", dns.Name)
 	}
 	var k *kerr.Error

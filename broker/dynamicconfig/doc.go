@@ -7,4 +7,5 @@
 // Files: tls-overrides.json in metadata.log.dir.
 //
 // Goroutines: one, which Follow starts and its stop function ends.
+// It starts one more per host name that it looks up.
 package dynamicconfig

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"strandline/internal/chans"
 	"strandline/internal/cluster"
 	"strandline/internal/ratelimit"
@@ -20,7 +22,8 @@ import (
 
 const (
 	// resolveTimeout bounds the lookup of all hosts in max.connections.per.ip.overrides.
-	resolveTimeout = 5 * time.Second
+	// Each silent name server takes 5 s.
+	resolveTimeout = 15 * time.Second
 	// rememberedWarningsMax bounds the set of logged warnings, because clients choose the key names.
 	rememberedWarningsMax = 10_000
 )
@@ -120,28 +123,47 @@ func (d *overrideApplier) setRate(limiter *ratelimit.Limiter, key string, rate i
 // resolveHosts turns limits by host into limits by IP address. An entry for an address
 // wins over an entry for a name that resolves to it.
 func (d *overrideApplier) resolveHosts(ctx context.Context, byHost map[string]int) map[string]int {
-	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
-	defer cancel()
+	hosts := slices.Sorted(maps.Keys(byHost))
+	addresses := d.lookUpAll(ctx, hosts)
 	byIP := map[string]int{}
-	for _, host := range slices.Sorted(maps.Keys(byHost)) {
+	for i, host := range hosts {
 		if ip := net.ParseIP(host); ip != nil {
 			byIP[ip.String()] = byHost[host]
 			continue
 		}
-		ips, err := d.LookupIP(ctx, "ip", host)
-		if err != nil {
+		if len(addresses[i]) == 0 {
 			d.warnOnce(config.Warning{
 				Key: "max.connections.per.ip.overrides", Text: "the limit for " + host + " has no effect: the name does not resolve; use an IP address",
 				NoEffect: true,
 			})
 		}
-		for _, ip := range ips {
+		for _, ip := range addresses[i] {
 			if _, set := byIP[ip.String()]; !set {
 				byIP[ip.String()] = byHost[host]
 			}
 		}
 	}
 	return byIP
+}
+
+// lookUpAll returns the addresses of each host that is a name. It asks for many at once, since each may be slow.
+func (d *overrideApplier) lookUpAll(ctx context.Context, hosts []string) [][]net.IP {
+	const lookupsMax = 32
+	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
+	defer cancel()
+	addresses := make([][]net.IP, len(hosts))
+	var lookups errgroup.Group
+	lookups.SetLimit(lookupsMax)
+	for i, host := range hosts {
+		if net.ParseIP(host) == nil {
+			lookups.Go(func() (err error) {
+				addresses[i], err = d.LookupIP(ctx, "ip", host)
+				return err
+			})
+		}
+	}
+	_ = lookups.Wait() // a failed lookup leaves no addresses
+	return addresses
 }
 
 func (d *overrideApplier) warnOnce(w config.Warning) {

@@ -73,7 +73,7 @@ var effects = []struct {
 		only: []string{
 			"internal/peer", "broker/admin", "broker/server", "broker/security/sasl", "broker/security/clientauth", "schema/registryclient",
 			"tiering/objstore/minio", "tiering/objstore/objstoretest", "tiering/objstore/s3", "tiering/objstore/httpstore", "tiering/objstore/gcs",
-			"admin/client", "cmd/strandline/kubernetes", "table", "table/warehouse",
+			"internal/hostdial", "admin/client", "cmd/strandline/kubernetes", "table", "table/warehouse",
 		},
 	},
 	{

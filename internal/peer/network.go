@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"syscall"
 	"time"
+
+	"strandline/internal/hostdial"
 )
 
 // Network opens sockets. Simulations replace it. Addresses are host:port, and a
@@ -27,7 +29,7 @@ func (TCP) Dial(ctx context.Context, address string) (net.Conn, error) {
 	// Send frequent keepalive probes. If a firewall resets only the remote end, the next probe closes this end too, so a blocked
 	// reader need not wait for its timeout.
 	d := net.Dialer{KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: time.Second, Count: 120}}
-	return d.DialContext(ctx, "tcp", address)
+	return hostdial.Dial(ctx, &d, address)
 }
 
 // ListenHost binds host:port with listen, and returns the bound port; port 0 takes a free one.

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/broker/security/clientauth"
+	"strandline/internal/hostdial"
 )
 
 const (
@@ -22,7 +23,9 @@ const (
 	clientID = "strandline-mirror,zone=none"
 	// connectTimeout bounds a connection's dial, TLS handshake and login together.
 	connectTimeout = 5 * time.Second
-	maxBrokers     = 1000
+	// probeAttempts is how many times connectTimeout a check waits for a slow name server.
+	probeAttempts = 3
+	maxBrokers    = 1000
 )
 
 var (
@@ -97,6 +100,9 @@ func (c connector) explain(ctx context.Context, address string, err error) error
 	if refused := c.auth.Diagnose(ctx, address, err); refused != nil {
 		return refused
 	}
+	if errors.Is(err, hostdial.ErrSlowLookup) {
+		return fmt.Errorf("looking up %s: %w", address, hostdial.ErrSlowLookup)
+	}
 	hint := fmt.Sprintf(" (is that a %s Kafka listener?)", c.auth.Protocol())
 	for op := (*net.OpError)(nil); errors.As(err, &op) && op.Op == "dial"; {
 		err, hint = op.Err, ""
@@ -150,6 +156,9 @@ func (c connector) probe(ctx context.Context, addresses []string) []probeResult 
 	for i, address := range addresses {
 		probes.Go(func() {
 			socket, meta, err := c.connect(ctx, address)
+			for try := 1; try < probeAttempts && errors.Is(err, hostdial.ErrSlowLookup); try++ {
+				socket, meta, err = c.connect(ctx, address)
+			}
 			results[i] = probeResult{meta, err}
 			if err == nil {
 				_ = socket.Close()

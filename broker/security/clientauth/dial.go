@@ -5,6 +5,8 @@ import (
 	"errors"
 	"net"
 	"strings"
+
+	"strandline/internal/hostdial"
 )
 
 // Open connects to a Kafka listener, with TLS if the settings ask for it.
@@ -29,7 +31,11 @@ func (e *handshakeError) Unwrap() error { return e.error }
 
 func (s Config) dialSocket(ctx context.Context, address string) (net.Conn, error) {
 	if s.Dial == nil {
-		return DialHost(ctx, "tcp", address)
+		socket, err := hostdial.Dial(ctx, new(net.Dialer), address)
+		if err != nil {
+			return retryLocalhost(ctx, address, err)
+		}
+		return socket, nil
 	}
 	socket, err := s.Dial(ctx, address)
 	if err != nil {
@@ -38,14 +44,23 @@ func (s Config) dialSocket(ctx context.Context, address string) (net.Conn, error
 	return socket, nil
 }
 
-// DialHost dials address. It can reach "localhost" even on a minimal file system without /etc/hosts.
+// DialHost dials address for an HTTP client. It never uses an earlier lookup, because plain HTTP does not check who
+// answers.
 func DialHost(ctx context.Context, network, address string) (net.Conn, error) {
 	var d net.Dialer
 	socket, err := d.DialContext(ctx, network, address)
-	if port, local := strings.CutPrefix(address, "localhost:"); local && errors.As(err, new(*net.DNSError)) {
-		return d.DialContext(ctx, network, "127.0.0.1:"+port)
+	if err != nil {
+		return retryLocalhost(ctx, address, err)
 	}
-	return socket, err
+	return socket, nil
+}
+
+// retryLocalhost follows a dial that failed with err. It reaches "localhost" on a file system without /etc/hosts.
+func retryLocalhost(ctx context.Context, address string, err error) (net.Conn, error) {
+	if port, local := strings.CutPrefix(address, "localhost:"); local && errors.As(err, new(*net.DNSError)) {
+		return new(net.Dialer).DialContext(ctx, "tcp", "127.0.0.1:"+port)
+	}
+	return nil, err
 }
 
 // DialError wraps err in the kind of error after which kgo tries another broker.

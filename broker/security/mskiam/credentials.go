@@ -27,7 +27,8 @@ const (
 	// roleDuration is the longest session that every role allows.
 	roleDuration = time.Hour
 
-	requestTimeout = 5 * time.Second
+	// requestTimeout includes the lookup, in which a silent name server takes 5 s.
+	requestTimeout = 10 * time.Second
 	// fetchTimeout leaves time for a credential_process that asks its user.
 	fetchTimeout = time.Minute
 )

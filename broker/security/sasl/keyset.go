@@ -21,7 +21,8 @@ import (
 )
 
 const (
-	oauthProviderTimeout = 5 * time.Second
+	// oauthProviderTimeout includes the lookup, in which each silent name server takes 5 s.
+	oauthProviderTimeout = 15 * time.Second
 	jwksBytesMax         = 1 << 20
 	// unknownKeyRefreshInterval limits how often tokens with unknown key ids cause a JWKS download.
 	unknownKeyRefreshInterval = 10 * time.Second
