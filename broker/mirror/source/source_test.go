@@ -52,6 +52,9 @@ func (b fakeBroker) serve(t *testing.T, conn net.Conn) {
 		default:
 			t.Errorf("the source got a request for a %T", r)
 		}
+		if response.IsFlexible() && response.Key() != kmsg.ApiVersions.Int16() {
+			header = append(header, 0)
+		}
 		_, _ = conn.Write(framed(response.AppendTo(header)))
 	}
 }

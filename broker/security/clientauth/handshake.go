@@ -5,10 +5,8 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"slices"
 	"strings"
@@ -32,7 +30,8 @@ var (
 	errOtherProtocol = errors.New("the answer is in another protocol")
 )
 
-// RefusedError is a failure of TLS or of the login. Unless it is Temporary, trying the same broker again cannot help.
+// RefusedError is a failure of TLS or of the login, or the lack of a common version. Unless it is Temporary,
+// trying the same broker again cannot help.
 type RefusedError struct {
 	error
 	code       *kerr.Error // nil if the broker sent none
@@ -60,13 +59,13 @@ func (s Config) Connect(ctx context.Context, address string) (net.Conn, *kmsg.Me
 	if err := s.prepareIAM(ctx, address); err != nil {
 		return nil, nil, err
 	}
-	// Every broker since Kafka 0.11 supports version 4.
+	// Version 4, of Kafka 0.11, is the first that can forbid the creation of topics.
 	req, meta := &kmsg.MetadataRequest{Version: 4, Topics: []kmsg.MetadataRequestTopic{}}, &kmsg.MetadataResponse{}
-	socket, err := s.dialAndRun(ctx, address, func(socket net.Conn) error {
-		if err := s.login(ctx, socket, address); err != nil {
+	socket, err := s.dialAndRun(ctx, address, func(conn *handshakeConn) error {
+		if err := s.login(ctx, conn, address); err != nil {
 			return err
 		}
-		return s.roundTrip(socket, req, meta)
+		return conn.roundTrip(req, meta)
 	})
 	if err != nil || s.Mechanism == nil {
 		return socket, meta, err
@@ -91,7 +90,7 @@ func (s Config) prepareIAM(ctx context.Context, address string) error {
 }
 
 // dialAndRun connects to address, calls talk, and returns the open connection. It fails if ctx ends first.
-func (s Config) dialAndRun(ctx context.Context, address string, talk func(net.Conn) error) (net.Conn, error) {
+func (s Config) dialAndRun(ctx context.Context, address string, talk func(*handshakeConn) error) (net.Conn, error) {
 	socket, err := s.Open(ctx, address)
 	if err != nil {
 		if errors.As(err, new(*handshakeError)) && ctx.Err() != nil {
@@ -100,7 +99,10 @@ func (s Config) dialAndRun(ctx context.Context, address string, talk func(net.Co
 		return nil, err
 	}
 	keep := context.AfterFunc(ctx, func() { _ = socket.Close() })
-	err = talk(socket)
+	conn := &handshakeConn{socket: socket, clientID: s.ClientID}
+	if err = conn.negotiate(); err == nil {
+		err = talk(conn)
+	}
 	if !keep() {
 		err = ErrNoAnswer
 	}
@@ -111,13 +113,13 @@ func (s Config) dialAndRun(ctx context.Context, address string, talk func(net.Co
 	return socket, nil
 }
 
-func (s Config) login(ctx context.Context, socket net.Conn, address string) error {
+func (s Config) login(ctx context.Context, conn *handshakeConn, address string) error {
 	if s.Mechanism == nil {
 		return nil
 	}
 	name := s.Mechanism.Name()
 	var offer kmsg.SASLHandshakeResponse
-	switch err := s.roundTrip(socket, &kmsg.SASLHandshakeRequest{Version: 1, Mechanism: name}, &offer); {
+	switch err := conn.roundTrip(&kmsg.SASLHandshakeRequest{Version: 1, Mechanism: name}, &offer); {
 	case err != nil:
 		return err
 	case offer.ErrorCode == kerr.UnsupportedSaslMechanism.Code:
@@ -130,7 +132,7 @@ func (s Config) login(ctx context.Context, socket net.Conn, address string) erro
 	first := token
 	for done := false; err == nil && (!done || len(token) > 0); {
 		var answer kmsg.SASLAuthenticateResponse
-		if err := s.roundTrip(socket, &kmsg.SASLAuthenticateRequest{SASLAuthBytes: token}, &answer); err != nil {
+		if err := conn.roundTrip(&kmsg.SASLAuthenticateRequest{SASLAuthBytes: token}, &answer); err != nil {
 			return err
 		}
 		if answer.ErrorCode != 0 {
@@ -168,26 +170,6 @@ func (s Config) loginError(address string, message []byte, cause error) *Refused
 	}
 	refused.error = fmt.Errorf("the %s login at %s failed: %.500s; %s", name, address, reason, remedy)
 	return refused
-}
-
-// roundTrip sends a request in a version without tagged fields, and reads the response.
-func (s Config) roundTrip(socket io.ReadWriter, req kmsg.Request, resp kmsg.Response) error {
-	const maxBytes = 1 << 20
-	// Ignore a write error: it means that the broker disconnected, and the read below returns any TLS alert with the cause.
-	_, _ = socket.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID(s.ClientID)).AppendRequest(nil, req, 0))
-	var size uint32
-	if err := binary.Read(socket, binary.BigEndian, &size); err != nil {
-		return fmt.Errorf("%w: %w", ErrClosedByPeer, err)
-	}
-	if size < 4 || size > maxBytes {
-		return errOtherProtocol
-	}
-	frame := make([]byte, size)
-	if _, err := io.ReadFull(socket, frame); err != nil {
-		return err
-	}
-	resp.SetVersion(req.GetVersion())
-	return resp.ReadFrom(frame[4:])
 }
 
 // Diagnose returns the TLS or login failure that caused a Connect error, or nil. A listener with a
@@ -232,8 +214,8 @@ func (s Config) wrongProtocolError(address string, tls bool, mechanisms []string
 // probeSASLMechanisms returns the SASL mechanisms of a Kafka listener: none if it takes no login.
 func (s Config) probeSASLMechanisms(ctx context.Context, address string) ([]string, error) {
 	var offer kmsg.SASLHandshakeResponse
-	socket, err := s.dialAndRun(ctx, address, func(socket net.Conn) error {
-		return s.roundTrip(socket, &kmsg.SASLHandshakeRequest{Version: 1}, &offer)
+	socket, err := s.dialAndRun(ctx, address, func(conn *handshakeConn) error {
+		return conn.roundTrip(&kmsg.SASLHandshakeRequest{Version: 1}, &offer)
 	})
 	if err != nil {
 		return nil, err
