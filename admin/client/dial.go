@@ -27,6 +27,11 @@ func FlagsWithDialer(dial Dialer, bootstrap string, timeout time.Duration) *Flag
 	}
 }
 
+// DefaultPrincipal is clientauth.Config.DefaultPrincipal for the command's login.
+func (c *Flags) DefaultPrincipal() (principal string, byCertificate bool) {
+	return c.security.DefaultPrincipal()
+}
+
 // peerCredentials returns the credentials of a direct call to a node. Only super users and node
 // principals get an answer.
 func (c *Flags) peerCredentials(peer.Endpoint) (creds peer.Credentials, controller bool) {

@@ -112,3 +112,17 @@ func TestAGrantWarnsBeforeItClosesAnOpenResource(t *testing.T) {
 	source.Node(1).CommandConfig = login
 	require.True(t, warns("a --topic open"))
 }
+
+func TestAGrantDoesNotLockItsCallerOut(t *testing.T) {
+	t.Parallel()
+	source, login := startWithLogins(t, "true")
+	source.Node(1).CommandConfig = login
+	const grant = "acl grant --principal other --operation Describe --cluster"
+	source.refuses(grant, "--allow-lockout")
+	_, warnings := source.exits(0, grant+" --dry-run")
+	require.Contains(t, warnings, "would be refused")
+	require.NotContains(t, warnings, "undoes it")
+	source.run("acl grant --principal mirror --operation Alter --cluster")
+	source.run(grant)
+	source.run("acl revoke --principal other --all")
+}

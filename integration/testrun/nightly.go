@@ -47,7 +47,9 @@ var nightlyTests = table{
 	},
 	// Comparisons with a running Apache Kafka.
 	"integration/compaction": {"TestLeavesWhatApacheKafkaLeaves"},
-	"integration/migration":  {"TestMigrationProcedure", "TestMirrorOfKafkaWithZooKeeper"},
+	"integration/migration": {
+		"TestMigrationProcedure", "TestMirrorOfKafkaWithZooKeeper", "TestAGrantKeepsKafkasAdministratorIn",
+	},
 	// AWS's Java library checks the imitation of MSK, against which the gate runs commands and a mirror.
 	"integration/mirror": {"TestJavaLogsInAtTheImitationOfMSK"},
 	// The gate has one Streams application, which runs exactly once on a tiered changelog.

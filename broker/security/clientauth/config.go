@@ -65,6 +65,8 @@ type Config struct {
 	ClientID string
 	// Errors call the client by Name, such as "this command", and point to the Flag that gave the settings.
 	Name, Flag string
+
+	user string // of a login by password
 }
 
 func securityProtocolName(tls, usesSASL bool) string {
@@ -81,6 +83,20 @@ func securityProtocolName(tls, usesSASL bool) string {
 
 // Protocol returns the value of security.protocol.
 func (s Config) Protocol() string { return securityProtocolName(s.TLS, s.Mechanism != nil) }
+
+// DefaultPrincipal returns the principal that a broker with Kafka's default mapping gives this client, or "" if the
+// settings do not show it.
+func (s Config) DefaultPrincipal() (principal string, byCertificate bool) {
+	switch {
+	case s.Mechanism == nil && s.TLS && s.Stores.OwnPrincipal() != "":
+		return s.Stores.OwnPrincipal(), true
+	case s.Mechanism == nil:
+		return "User:ANONYMOUS", false
+	case s.Mechanism.Name() == config.OAuthBearer || s.Mechanism.Name() == mskiam.Mechanism:
+		return "", false
+	}
+	return "User:" + s.user, false
+}
 
 // Parse parses TLS and SASL settings, given by their Java or librdkafka names. Its errors contain no secrets.
 func Parse(given map[string]string) (Config, error) { return parse(given, nil) }
@@ -112,6 +128,8 @@ func parse(given map[string]string, iam *config.MirrorIAM) (s Config, err error)
 	}
 	if strings.HasPrefix(protocol, "SASL") {
 		s.Mechanism, err = readSASLMechanism(values, iam)
+		module, _ := LoginModule(values) // err has the same failure
+		s.user = module.Options["username"]
 	}
 	return s, err
 }

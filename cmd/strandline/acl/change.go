@@ -19,6 +19,8 @@ const grantHelp = `Grant rights, by operation or by preset. Granting a right aga
 
 With allow.everyone.if.no.acl.found=true, the first ACL on a resource closes it to all
 other clients. The command warns if it can see that; --dry-run warns in advance.
+It refuses the first ACL on the cluster unless you keep Alter there, or it can see that
+you are a super user. Apache Kafka hides both its super users and that key's value.
 
   strandline acl grant --principal alice --producer --topic orders
   strandline acl grant --principal alice --producer --topic orders --transactional-id pay-1
@@ -56,8 +58,8 @@ Other ACLs may still give the same right, such as those with a prefix or for Use
 
 func newGrantCommand(c *client.Flags) *cobra.Command {
 	var (
-		r      grantFlags
-		dryRun bool
+		r grantFlags
+		o grantOptions
 	)
 	cmd := &cobra.Command{
 		Use: "grant", Short: "Grant rights, by operation or by preset", Long: grantHelp, Args: usage.ExactArgs(0, "no argument"),
@@ -66,23 +68,31 @@ func newGrantCommand(c *client.Flags) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return grant(cmd.Context(), c, acls, dryRun)
+			return grant(cmd.Context(), c, acls, o)
 		},
 	}
 	r.addTo(cmd)
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "print the ACLs and change nothing")
+	o.addTo(cmd)
 	return cmd
 }
 
-func grant(ctx context.Context, c *client.Flags, acls []access.ACL, dryRun bool) error {
+// grantOptions are the flags that "acl grant" and "acl import" share.
+type grantOptions struct{ dryRun, allowLockout bool }
+
+func (o *grantOptions) addTo(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "print the ACLs and change nothing")
+	cmd.Flags().BoolVar(&o.allowLockout, allowLockoutFlag, false,
+		"create the first ACL on the cluster even if you may lose the right to change ACLs")
+}
+
+func grant(ctx context.Context, c *client.Flags, acls []access.ACL, o grantOptions) error {
 	err := c.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {
-		warnOfClosing(ctx, conn, acls)
-		if dryRun {
-			return nil
+		if err := checkClosing(ctx, conn, acls, o); err != nil || o.dryRun {
+			return err
 		}
 		return createACLs(ctx, conn, acls)
 	})
-	if dryRun { // it also works without a broker
+	if o.dryRun { // it also works without a broker
 		return printACLs(c, "would grant", acls)
 	}
 	if err != nil {

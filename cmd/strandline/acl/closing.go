@@ -2,12 +2,14 @@ package acl
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	ops "strandline/admin/acl"
@@ -30,63 +32,108 @@ const (
 	open
 )
 
-// warnOfClosing ignores all failures, and leaves most of --timeout to the grant.
-func warnOfClosing(ctx context.Context, conn *client.Connection, acls []access.ACL) {
-	ctx, cancel := context.WithTimeout(ctx, min(closingCheckTimeout, conn.Flags.Timeout/3))
-	defer cancel()
-	if text := closingWarning(ctx, conn, acls); text != "" {
-		conn.Flags.Notef("warning: %s", text)
+func (o openness) cause() string {
+	if o == maybeOpen {
+		return "the cluster sets " + allowEveryoneKey + " and hides its value; if it is true,"
 	}
+	return "the cluster has " + allowEveryoneKey + "=true, so"
 }
 
-// closingWarning returns a warning if it can see that the ACLs would be the first ones on an open resource, and otherwise "".
-func closingWarning(ctx context.Context, conn *client.Connection, acls []access.ACL) string {
-	state := opennessOf(ctx, conn)
+// closing is what new ACLs would do to a cluster that may be open. The zero value is harmless.
+type closing struct {
+	state          openness
+	closed         []string // the patterns that get their first ACL
+	firstOnCluster bool
+	mayLoseAlter   bool
+	caller         caller
+}
+
+// checkClosing warns of the open resources that the ACLs close, and refuses ACLs that may lock the caller out.
+// If only a warning is at stake, it ignores all failures and leaves most of --timeout to the grant.
+func checkClosing(ctx context.Context, conn *client.Connection, acls []access.ACL, o grantOptions) error {
+	mayRefuse := !o.allowLockout && !o.dryRun && slices.ContainsFunc(acls, coversCluster)
+	if !mayRefuse {
+		bounded, cancel := context.WithTimeout(ctx, min(closingCheckTimeout, conn.Flags.Timeout/3))
+		defer cancel()
+		ctx = bounded
+	}
+	c, err := predictClosing(ctx, conn, acls)
+	// A denial shows that the cluster resource is closed already.
+	if err != nil && mayRefuse && !errors.Is(err, kerr.ClusterAuthorizationFailed) {
+		return err
+	}
+	if c.firstOnCluster && c.mayLoseAlter && !o.allowLockout {
+		refusal := lockoutError(c.state, c.caller)
+		if mayRefuse {
+			return refusal
+		}
+		conn.Flags.Notef("warning: this would be refused: %v", refusal)
+	}
+	if len(c.closed) > 0 {
+		conn.Flags.Notef("warning: %s", c.warning())
+	}
+	return nil
+}
+
+func (c closing) warning() string {
+	undo := "revoking these ACLs undoes it"
+	if c.mayLoseAlter {
+		undo = "unless you are a super user, you may lose the right to revoke these ACLs"
+	}
+	return fmt.Sprintf("%s a first ACL locks out every client that has no ACL of its own, even if it allows or denies "+
+		"something else; this affects %s; %s", c.state.cause(), strings.Join(c.closed, ", "), undo)
+}
+
+// predictClosing returns as much as it has found out, even with an error.
+func predictClosing(ctx context.Context, conn *client.Connection, acls []access.ACL) (closing, error) {
+	state, configs, err := opennessOf(ctx, conn)
 	if state == notKnownToBeOpen {
-		return ""
+		return closing{}, err
 	}
 	existing, err := ops.Describe(ctx, conn, ops.MatchAll)
-	closed := newlyCovered(existing, acls)
-	if err != nil || len(closed) == 0 {
-		return ""
+	if err != nil {
+		return closing{}, err
 	}
-	cause := "the cluster has " + allowEveryoneKey + "=true, so"
-	if state == maybeOpen {
-		cause = "the cluster sets " + allowEveryoneKey + " and hides its value; if it is true,"
+	c := closing{state: state, closed: newlyCovered(existing, acls)}
+	if !slices.ContainsFunc(acls, coversCluster) {
+		return c, nil
 	}
-	return fmt.Sprintf("%s a first ACL locks out every client that has no ACL of its own, even if it allows or denies something else; this affects %s; revoking these ACLs undoes it",
-		cause, strings.Join(closed, ", "))
+	c.firstOnCluster = !slices.ContainsFunc(existing, coversCluster)
+	c.caller, err = identifyCaller(ctx, conn, configs)
+	c.mayLoseAlter = !c.caller.keepsAlter(slices.Concat(existing, acls))
+	return c, err
 }
 
-// opennessOf asks only what the caller may ask, so that it causes no denials in the audit log.
-func opennessOf(ctx context.Context, conn *client.Connection) openness {
+// opennessOf also returns a broker's configs, if it has read them. It asks only what the caller may ask, so that it
+// causes no denials in the audit log.
+func opennessOf(ctx context.Context, conn *client.Connection) (openness, []kadm.Config, error) {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.IncludeClusterAuthorizedOperations = true
 	cluster, err := req.RequestWith(ctx, conn)
 	if err == nil && cluster.ClusterAuthorizedOperations&(1<<kmsg.ACLOperationDescribeConfigs) == 0 {
 		if cluster.ClusterAuthorizedOperations&(1<<kmsg.ACLOperationDescribe) != 0 && seesTopicWithoutACL(ctx, conn) {
-			return open
+			return open, nil, nil
 		}
-		return notKnownToBeOpen
+		return notKnownToBeOpen, nil, nil
 	}
 	admin := kadm.NewClient(conn.Client)
 	meta, err := admin.BrokerMetadata(ctx)
 	if err != nil || len(meta.Brokers) == 0 {
-		return notKnownToBeOpen
+		return notKnownToBeOpen, nil, err
 	}
-	described, _ := admin.DescribeBrokerConfigs(ctx, meta.Brokers[0].NodeID) // a failure describes nothing
+	described, err := admin.DescribeBrokerConfigs(ctx, meta.Brokers[0].NodeID)
 	for _, broker := range described {
 		for _, c := range broker.Configs {
 			switch {
 			case c.Key != allowEveryoneKey:
 			case c.Value == nil:
-				return maybeOpen
+				return maybeOpen, broker.Configs, nil
 			case strings.EqualFold(strings.TrimSpace(*c.Value), "true"):
-				return open
+				return open, broker.Configs, nil
 			}
 		}
 	}
-	return notKnownToBeOpen
+	return notKnownToBeOpen, nil, err
 }
 
 // seesTopicWithoutACL shows an open cluster to a caller that is no super user.

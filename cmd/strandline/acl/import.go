@@ -29,7 +29,7 @@ ACLs that the cluster already has stay. The list may come from Apache Kafka.
 const maxImportBytes = 64 << 20
 
 func newImportCommand(c *client.Flags) *cobra.Command {
-	var dryRun bool
+	var o grantOptions
 	cmd := &cobra.Command{
 		Use: "import FILE", Short: "Create the ACLs of another cluster's list", Long: importHelp, Args: usage.ExactArgs(1, "one file, or -"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -45,10 +45,10 @@ func newImportCommand(c *client.Flags) *cobra.Command {
 			if err != nil {
 				return usage.Errorf("%s: %w", output.SafeName(in.Name()), err)
 			}
-			return grant(cmd.Context(), c, acls, dryRun)
+			return grant(cmd.Context(), c, acls, o)
 		},
 	}
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "print the ACLs and change nothing")
+	o.addTo(cmd)
 	return cmd
 }
 
