@@ -42,5 +42,9 @@ func (n *Node) checkJoiningNodeObjectStore(ctx context.Context, joiner request.N
 type tierCheckingSubmitter struct{ n *Node }
 
 func (t tierCheckingSubmitter) Submit(ctx context.Context, req request.Request) (request.Result, error) {
-	return t.n.meta.Submit(ctx, t.n.status.WithLocalLogStartOffsets(ctx, t.n.location.RestrictTiering(ctx, req)))
+	req, err := t.n.location.RestrictTiering(ctx, req)
+	if err != nil {
+		return nil, err
+	}
+	return t.n.meta.Submit(ctx, t.n.status.WithLocalLogStartOffsets(ctx, req))
 }

@@ -71,13 +71,15 @@ type Checker struct {
 
 	mu          sync.Mutex
 	comparisons map[cluster.BrokerID]brokerComparison
-	changed     chan struct{} // closed and replaced after each comparison
+	changed     chan struct{}              // closed and replaced after each comparison
+	doubts      map[cluster.BrokerID]doubt // also about nodes that have not joined yet
 	claims      claimTally
 }
 
 // NewChecker returns a Checker, which immediately starts serving other brokers' store comparison requests.
 func NewChecker(cfg CheckerConfig) *Checker {
 	c := &Checker{cfg: cfg, wake: make(chan struct{}, 1), comparisons: map[cluster.BrokerID]brokerComparison{}, changed: make(chan struct{})}
+	c.doubts = map[cluster.BrokerID]doubt{}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.registerHandlers()
 	return c
@@ -168,7 +170,7 @@ func (c *Checker) recordComparison(b Broker, v storeComparison) {
 	f := brokerComparison{storeComparison: v, broker: b}
 	switch old, known := c.comparisons[b.Node]; {
 	case v.different():
-		f.due = time.Now().Add(differentStoreRecheckInterval)
+		f.due = time.Now().Add(v.doubt.recheckPause())
 	case v.err != nil:
 		f.failures = old.failures + 1
 		f.due = time.Now().Add(backoff.Pause(old.failures, compareBackoffMin, compareBackoffMax))

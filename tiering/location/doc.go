@@ -51,6 +51,9 @@
 //     found it, and most brokers that answer have it. It does not wait for fenced brokers.
 //   - S8 (A2, A7) An attached broker has no claim and writes no proof. It compares location ids,
 //     and does not start with the metadata of a store's owner.
+//   - S9 Brokers with the same bucket and endpoint repeat a failed proof for a while. During
+//     that doubt, uploads pause (S3), but nothing lasting is decided: a join, a start and
+//     the first tiered topic all wait.
 //
 // Goroutines: one renews the claim and one compares stores, each from Start to Close.
 // There is one more per broker asked, and one that cancels a deletion with the lease.

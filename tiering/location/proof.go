@@ -47,7 +47,8 @@ type brokerStoreInfo struct {
 // storeComparison is the outcome of comparing stores with one broker.
 type storeComparison struct {
 	brokerStoreInfo
-	err error // nil: the store is shared
+	err   error // nil: the store is shared
+	doubt doubt // about a verdict that the stores differ
 }
 
 func (v storeComparison) different() bool { return errors.Is(v.err, ErrDifferentStores) }
@@ -69,15 +70,29 @@ func (c *Checker) registerHandlers() {
 		return info, nil
 	})
 	peer.Handle(c.cfg.Mesh, methodReadTestObject, scope, func(ctx context.Context, _ peer.Identity, token cluster.UUID) (bool, error) {
-		_, err := objstore.ReadAll(ctx, c.cfg.Store, c.sharingTestObjectKey(token), 1<<10)
-		if errors.Is(err, objstore.ErrNotFound) {
-			return false, nil
-		}
-		return err == nil, err
+		return c.findsTestObject(ctx, c.sharingTestObjectKey(token))
 	})
 	peer.Handle(c.cfg.Mesh, methodFindObjects, scope, func(ctx context.Context, _ peer.Identity, s search) (searchResult, error) {
 		return c.searchOwnStore(ctx, s)
 	})
+}
+
+// findsTestObject reports whether this broker's store has the key. A bucket may list a new object that it does not
+// serve yet, and the key is random, so that proves as much.
+func (c *Checker) findsTestObject(ctx context.Context, key string) (bool, error) {
+	_, err := objstore.ReadAll(ctx, c.cfg.Store, key, 1<<10)
+	if !errors.Is(err, objstore.ErrNotFound) {
+		return err == nil, err
+	}
+	if !c.cfg.Store.Location().IsBucket() {
+		return false, nil
+	}
+	for info, err := range c.cfg.Store.List(ctx, key, "") {
+		if err == nil && info.Key == key {
+			return true, nil
+		}
+	}
+	return false, nil
 }
 
 func (c *Checker) fetchStoreInfo(ctx context.Context, to peer.Endpoint) (brokerStoreInfo, error) {
@@ -99,19 +114,20 @@ func (c *Checker) compareStoreWithPeer(ctx context.Context, to peer.Endpoint) st
 	here, seen := c.cfg.Store.Location(), false
 	d, err := c.fetchStoreInfo(ctx, to)
 	if err == nil && (d.Attached || c.cfg.Attached) {
-		return storeComparison{d, c.compareAttachedStores(ctx, to.Node, d)}
+		return storeComparison{brokerStoreInfo: d, err: c.compareAttachedStores(ctx, to.Node, d)}
 	}
 	for try := 0; try < sharingTestAttempts && err == nil && !seen && mayBeSameStore(here, d.Store); try++ {
 		seen, err = c.peerSeesTestObject(ctx, to)
 	}
-	switch {
-	case err != nil:
+	if err != nil {
 		err = fmt.Errorf("%w: comparing with node %d: %w", ErrSharingUnproved, to.Node, err)
-	case !seen:
+		return storeComparison{brokerStoreInfo: d, err: err}
+	}
+	if !seen {
 		err = fmt.Errorf("%w: what node %d writes to its %s, node %d does not find in its %s. %s",
 			ErrDifferentStores, c.cfg.Mesh.Self().Node, here, to.Node, d.Store, sharedStoreRemedy)
 	}
-	return storeComparison{d, err}
+	return storeComparison{brokerStoreInfo: d, err: err, doubt: c.recordProof(to.Node, d.Store, seen)}
 }
 
 func (c *Checker) peerSeesTestObject(ctx context.Context, to peer.Endpoint) (seen bool, err error) {

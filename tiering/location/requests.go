@@ -2,6 +2,7 @@ package location
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 
@@ -13,26 +14,28 @@ import (
 
 // RestrictTiering sets NoTier in CreateTopics and AlterConfigs requests if the brokers may not share one store, or are
 // attached. That prevents the request from making a topic tiered or a bucket topic.
-func (g *Gate) RestrictTiering(ctx context.Context, req request.Request) request.Request {
+// While the stores are in doubt, it refuses such a request with an error after which clients retry (S9).
+func (g *Gate) RestrictTiering(ctx context.Context, req request.Request) (request.Request, error) {
 	if !g.cfg.Metadata().Image().Clustered() && !g.cfg.Broker.Store.Attached {
-		return req
+		return req, nil
 	}
 	switch req := req.(type) {
 	case request.CreateTopics:
-		why := g.tieringUnavailableReason(ctx, slices.ContainsFunc(req.Topics, g.wantsTier) || slices.ContainsFunc(req.Topics, g.wantsBucketWritePath))
+		why, err := g.tieringUnavailableReason(ctx, slices.ContainsFunc(req.Topics, g.wantsTier) || slices.ContainsFunc(req.Topics, g.wantsBucketWritePath))
 		req.Topics = slices.Clone(req.Topics)
 		for i := range req.Topics {
 			req.Topics[i].NoTier = why
 		}
-		return req
+		return req, err
 	case request.SyncMirrorTopics:
-		req.NoTier = g.tieringUnavailableReason(ctx, slices.ContainsFunc(req.Topics, func(t request.MirrorTopic) bool {
+		why, err := g.tieringUnavailableReason(ctx, slices.ContainsFunc(req.Topics, func(t request.MirrorTopic) bool {
 			created := request.NewTopic{Name: t.Name, Configs: t.Configs}
 			return t.ID.IsZero() && (g.wantsTier(created) || g.wantsBucketWritePath(created))
 		}))
-		return req
+		req.NoTier = why
+		return req, err
 	case request.AlterConfigs:
-		why := g.tieringUnavailableReason(ctx, slices.ContainsFunc(req.Resources, func(a request.AlterConfig) bool {
+		why, err := g.tieringUnavailableReason(ctx, slices.ContainsFunc(req.Resources, func(a request.AlterConfig) bool {
 			return slices.ContainsFunc(a.Ops, func(op request.ConfigOp) bool {
 				return op.Key == image.RemoteStorageEnableKey || op.Key == config.WritePathKey && isBucketWritePath(op.Value)
 			})
@@ -41,9 +44,9 @@ func (g *Gate) RestrictTiering(ctx context.Context, req request.Request) request
 		for i := range req.Resources {
 			req.Resources[i].NoTier = why
 		}
-		return req
+		return req, err
 	}
-	return req
+	return req, nil
 }
 
 func (g *Gate) wantsTier(t request.NewTopic) bool {
@@ -64,9 +67,9 @@ func isBucketWritePath(value string) bool { return strings.TrimSpace(value) == c
 
 // tieringUnavailableReason returns why topics cannot become tiered, or "" if they can. It waits for the comparison of the
 // brokers' stores only if wanted is set.
-func (g *Gate) tieringUnavailableReason(ctx context.Context, wanted bool) string {
+func (g *Gate) tieringUnavailableReason(ctx context.Context, wanted bool) (string, error) {
 	if g.cfg.Broker.Store.Attached {
-		return ErrAttached.Error()
+		return ErrAttached.Error(), nil
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -75,10 +78,13 @@ func (g *Gate) tieringUnavailableReason(ctx context.Context, wanted bool) string
 	}
 	err := g.MayTier(ctx)
 	if err == nil {
-		return ""
+		return "", nil
+	}
+	if wanted && errors.Is(err, errInDoubt) {
+		return "", request.Refuse(request.ErrNotController, "%v", err)
 	}
 	if wanted {
 		g.cfg.Logger.Warn("a topic cannot be tiered", "cause", err)
 	}
-	return err.Error()
+	return err.Error(), nil
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"strandline/internal/chans"
 	"strandline/internal/peer"
 )
 
@@ -21,8 +22,11 @@ type comparisonTally struct {
 	brokers, shared int
 	pending         bool // a broker was not compared since it registered
 	different       error
+	concluded       bool  // some store differs beyond doubt (S9)
 	unproved        error // a comparison without a result; ignores brokers with this broker's bucket address
 }
+
+func (t comparisonTally) inDoubt() bool { return t.different != nil && !t.concluded }
 
 // tallyComparisons sums up the store comparisons with the brokers that include selects.
 func (c *Checker) tallyComparisons(include func(Broker, storeComparison) bool) (t comparisonTally) {
@@ -44,6 +48,7 @@ func (c *Checker) tallyComparisons(include func(Broker, storeComparison) bool) (
 			t.shared++
 		case f.different():
 			t.different = cmp.Or(t.different, f.err)
+			t.concluded = t.concluded || !f.doubt.lasts()
 		case c.cfg.Private || f.Store != c.cfg.Store.Location():
 			t.unproved = cmp.Or(t.unproved, f.err)
 		}
@@ -70,7 +75,11 @@ func (c *Checker) CheckJoin(ctx context.Context, joiner peer.Endpoint) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, startCheckTimeout)
 	defer cancel()
-	if v := c.compareStoreWithPeer(ctx, joiner); v.different() || v.err != nil && c.cfg.Private {
+	v := c.compareStoreWithPeer(ctx, joiner)
+	if v.doubt.lasts() {
+		return tieredClusterError(errInDoubt)
+	}
+	if v.different() || (v.err != nil && c.cfg.Private) {
 		return tieredClusterError(v.err)
 	}
 	return nil
@@ -82,14 +91,27 @@ func (c *Checker) CheckStart(ctx context.Context) (proved bool, err error) {
 	if len(c.cfg.Others()) == 0 || !c.cfg.InUse() {
 		return false, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, startCheckTimeout)
-	defer cancel()
-	c.runDueStoreComparisons(ctx)
-	t := c.tallyComparisons(passedStartChecks)
+	t := c.compareWithRunningBrokers(ctx)
+	for round := 0; t.shared == 0 && t.inDoubt(); round++ {
+		if round == 0 {
+			c.cfg.Logger.Warn("the start waits while the comparison of object stores is repeated", "cause", t.different)
+		}
+		if !chans.Sleep(ctx, compareBackoffMin) {
+			return false, ctx.Err()
+		}
+		t = c.compareWithRunningBrokers(ctx)
+	}
 	if t.shared == 0 && t.different != nil {
 		return false, tieredClusterError(t.different)
 	}
 	return t.shared > 0, nil
+}
+
+func (c *Checker) compareWithRunningBrokers(ctx context.Context) comparisonTally {
+	ctx, cancel := context.WithTimeout(ctx, startCheckTimeout)
+	defer cancel()
+	c.runDueStoreComparisons(ctx)
+	return c.tallyComparisons(passedStartChecks)
 }
 
 // Problem returns an error if tiering is disabled or stopped because the brokers use different stores.
@@ -121,6 +143,9 @@ func (c *Checker) MayTier(ctx context.Context) error {
 		c.mu.Unlock()
 		t := c.tallyComparisons(anyBroker)
 		err, open := t.different, t.pending
+		if t.inDoubt() {
+			err, open = errInDoubt, true
+		}
 		if err == nil && c.cfg.Private && t.shared == 0 && (t.brokers > 0 || c.cfg.Forming()) {
 			err, open = fmt.Errorf("%w. %s", cmp.Or(t.unproved, ErrSharingUnproved), sharedStoreRemedy), true
 		}
