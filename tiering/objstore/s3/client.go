@@ -51,6 +51,9 @@ func newClient(ctx context.Context, session *s3proto.Session) (*s3.Client, error
 			Remedy: "set remote.store.region to the region of the bucket, or remote.store.endpoint for a store other than AWS",
 		}
 	}
+	if c.AccessKeyID == "" {
+		cfg.Credentials = newRenewingCredentials(cfg, opts)
+	}
 	transport := c.Transport
 	if transport == nil {
 		if b, ok := cfg.HTTPClient.(*awshttp.BuildableClient); ok {
