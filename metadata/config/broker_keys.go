@@ -35,7 +35,8 @@ func brokerKeys() []Key {
 		optionalKey("inter.broker.listener.name", String, nil,
 			"Listener for traffic between brokers. If clients have other listeners, it is exempt from max.connections. If not set, it is PLAINTEXT or else the first listener."),
 		defineKey("admin.listeners", List, "http://localhost:9644", nil,
-			"HTTP or HTTPS addresses that serve health, metrics, status and the console. An empty value turns them off.").notInKafka(),
+			"HTTP or HTTPS addresses that serve health, metrics, status and the console. An empty value turns them off.").notInKafka().
+			holdingURL(),
 		defineKey("log.format", String, "text", oneOf{"text", "json"}, "Format of the server log on standard error.").notInKafka(),
 		defineKey("log.level", String, "info", oneOf{"debug", "info", "warn", "error"}, "Lowest severity that the server logs.").notInKafka(),
 		optionalKey("ready.file", String, nil, "File to which the broker writes the ready line, as JSON, once it serves clients.").notInKafka(),
@@ -156,14 +157,17 @@ var millisPerUnitByKey = map[string]int64{
 func storeKeys() []Key {
 	return []Key{
 		optionalKey("remote.store.url", String, nil,
-			"Location of the tier: file:///DIR, s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, azblob://ACCOUNT/CONTAINER/PREFIX or mem:. If not set, topics with remote.storage.enable=true use ./data/tier.").notInKafka(),
+			"Location of the tier: file:///DIR, s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, azblob://ACCOUNT/CONTAINER/PREFIX or mem:. If not set, topics with remote.storage.enable=true use ./data/tier.").notInKafka().
+			holdingURL(),
 		optionalKey(AttachURLKey, String, nil,
 			"Location of another cluster's tier, whose topics `strandline tier attach` serves. It takes the place of remote.store.url, and the other remote.store keys apply. "+
-				"The node only gets and lists objects there.").notInKafka(),
+				"The node only gets and lists objects there.").notInKafka().
+			holdingURL(),
 		defineKey("remote.attach.interval.ms", Long, "30000", atLeast(1),
 			"How often the leader of a followed partition looks for a new manifest of its source. Each look is one list request.").notInKafka(),
 		defineKey("remote.store.driver", String, "aws", oneOf{"aws", "minio"}, "Client library for s3 URLs: the AWS SDK or minio-go. Both write the same objects.").notInKafka(),
-		optionalKey("remote.store.endpoint", String, nil, "URL of an S3-compatible store, an emulator or a private endpoint. If not set, the cloud's public endpoint is used.").notInKafka(),
+		optionalKey("remote.store.endpoint", String, nil, "URL of an S3-compatible store, an emulator or a private endpoint. If not set, the cloud's public endpoint is used.").notInKafka().
+			holdingURL(),
 		optionalKey("remote.store.region", String, nil, "Region of an S3 bucket.").notInKafka(),
 		defineKey("remote.store.path.style", Bool, "false", nil, "Whether the S3 bucket or the Azure account is named in the path and not in the host name.").notInKafka(),
 		optionalKey("remote.store.access.key.id", String, nil, "S3 access key ID, or the name of the Azure account. If not set, credentials come from the cloud's default chain.").notInKafka(),

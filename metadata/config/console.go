@@ -28,7 +28,8 @@ func consoleKeys() []Key {
 		defineKey("console.read.only", Bool, "false", nil, "Whether this node's console refuses every action, whatever the user's rights.").notInKafka(),
 		defineKey("console.hosts", List, "", nil,
 			"Further host names for the console, and for all paths of a loopback admin listener without credentials. IP addresses, localhost, the machine's name and the hosts of its listeners need no entry.").notInKafka(),
-		defineKey("console.schema.registry.url", List, "", nil, "Addresses of a schema registry that the console uses in place of the cluster's own.").notInKafka(),
+		defineKey("console.schema.registry.url", List, "", nil, "Addresses of a schema registry that the console uses in place of the cluster's own.").notInKafka().
+			holdingURL(),
 		optionalKey("console.schema.registry.basic.auth.user.info", Password, nil, "USER:PASSWORD with which the console logs in to that registry.").notInKafka(),
 		optionalKey("console.schema.registry.bearer.auth.token", Password, nil, "Bearer token for that registry, in place of a password.").notInKafka(),
 		optionalKey("console.schema.registry.ssl.truststore.location", String, nil, "File with the CAs of that registry. Without it, the system's CAs are trusted.").notInKafka(),

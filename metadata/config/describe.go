@@ -3,10 +3,8 @@ package config
 import (
 	"cmp"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
-	"strings"
 )
 
 // Source is where a value comes from, with Kafka's numbers.
@@ -111,35 +109,12 @@ func synonymsSetAtLevel(lv level, names []string) []Synonym {
 		s := Synonym{Name: name, Value: text, Source: lv.source}
 		if k.Sensitive() {
 			s.Value, s.Null = "", true
-		} else if strings.HasSuffix(name, ".endpoint.url") {
-			s.Value = withoutSecrets(text)
+		} else if k.isURL {
+			s.Value = RedactURL(text)
 		}
 		out = append(out, s)
 	}
 	return out
-}
-
-var urlSchemeRegexp = regexp.MustCompile(`^\W*[A-Za-z]+://`)
-
-// withoutSecrets hides the user, the password and the query of an OAuth provider's URL. It avoids url.Parse, which would split
-// the URL in the wrong places if the password has special characters.
-func withoutSecrets(url string) string {
-	const hidden = "[hidden]"
-	if strings.HasPrefix(url, "file:") {
-		return url
-	}
-	scheme := urlSchemeRegexp.FindString(url)
-	rest, query, hasQuery := strings.Cut(url[len(scheme):], "?")
-	if strings.Contains(query, "@") { // the question mark may be part of a password
-		return scheme + hidden
-	}
-	if at := strings.LastIndex(rest, "@"); at >= 0 {
-		rest = hidden + rest[at:]
-	}
-	if hasQuery {
-		rest += "?" + hidden
-	}
-	return scheme + rest
 }
 
 // readOnly returns a key's read-only flag for DescribeConfigs. As in Kafka, it is also true for unknown keys and keys with a

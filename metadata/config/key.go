@@ -81,7 +81,8 @@ type Key struct {
 	// key, it lists all keys that set the same value, including this key, or is nil if there are no others.
 	Synonyms []string
 
-	rule validationRule
+	rule  validationRule
+	isURL bool
 }
 
 // Sensitive reports whether the value must never be shown. That includes the

@@ -299,10 +299,9 @@ func checkStoreURL(key, url string) error {
 	case (scheme == "s3" || scheme == "gs" || scheme == "azblob") && rest != "" && rest[0] != '/':
 	case isFile && strings.HasPrefix(path, "/"):
 	case isFile:
-		return keyErr(key, "%s=%s: a directory is written file:///DIR, with an absolute path", key, url)
+		return keyErr(key, "%s=%s: a directory is written file:///DIR, with an absolute path", key, RedactURL(url))
 	default:
-		url, _, _ = strings.Cut(url, "?") // the query may hold a secret
-		return keyErr(key, "%s=%s: want file:///DIR, s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, azblob://ACCOUNT/CONTAINER/PREFIX or mem:", key, url)
+		return keyErr(key, "%s=%s: want file:///DIR, s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, azblob://ACCOUNT/CONTAINER/PREFIX or mem:", key, RedactURL(url))
 	}
 	return nil
 }

@@ -86,7 +86,8 @@ func saslKeys() []Key {
 		defineKey("sasl.server.max.receive.size", Int, "524288", nil, "Largest request before a login, in bytes."),
 		defineKey("connections.max.reauth.ms", Long, "0", nil, "How long a login lasts before the client must authenticate again. 0 means no limit."),
 		defineKey("connection.failed.authentication.delay.ms", Int, "100", atLeast(0), "How long the answer to a failed login is delayed."),
-		optionalKey(oauthPrefix+"jwks.endpoint.url", String, nil, "Where the provider's signing keys are: an https, http or file URL. OAUTHBEARER needs it."),
+		optionalKey(oauthPrefix+"jwks.endpoint.url", String, nil, "Where the provider's signing keys are: an https, http or file URL. OAUTHBEARER needs it.").
+			holdingURL(),
 		defineKey(oauthPrefix+"jwks.endpoint.refresh.ms", Long, "3600000", nil, "How often the signing keys are read again, at most once a second."),
 		defineKey(oauthPrefix+"jwks.endpoint.retry.backoff.ms", Long, "100", nil, "First pause after the signing keys could not be read."),
 		defineKey(oauthPrefix+"jwks.endpoint.retry.backoff.max.ms", Long, "10000", nil, "Longest pause after the signing keys could not be read."),
@@ -94,7 +95,8 @@ func saslKeys() []Key {
 		optionalKey(oauthPrefix+"expected.issuer", String, nil, "A token must name this issuer. OAUTHBEARER needs it."),
 		defineKey(oauthPrefix+"clock.skew.seconds", Int, "30", nil, "How far the provider's clock may be ahead."),
 		defineKey(oauthPrefix+"sub.claim.name", String, "sub", nil, "The claim that holds the user's name."),
-		optionalKey(oauthPrefix+"token.endpoint.url", String, nil, "Where this node gets the token for its own OAUTHBEARER login."),
+		optionalKey(oauthPrefix+"token.endpoint.url", String, nil, "Where this node gets the token for its own OAUTHBEARER login.").
+			holdingURL(),
 		optionalKey(oauthPrefix+"client.credentials.client.id", String, nil, "Client id for the token endpoint. It replaces the JAAS option clientId."),
 		optionalKey(oauthPrefix+"client.credentials.client.secret", Password, nil, "Secret for the token endpoint. It replaces the JAAS option clientSecret."),
 		optionalKey(oauthPrefix+"scope", String, nil, "Scope to ask the token endpoint for. It replaces the JAAS option scope."),

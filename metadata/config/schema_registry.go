@@ -3,6 +3,7 @@ package config
 import (
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 
 	"strandline/internal/keystore"
@@ -22,7 +23,8 @@ type SchemaRegistry struct {
 func schemaRegistryKeys() []Key {
 	return []Key{
 		defineKey("schema.registry.listeners", List, "", nil,
-			"HTTP or HTTPS addresses of the built-in schema registry, such as `http://localhost:8081`. HTTPS uses the admin listener's TLS settings.").notInKafka(),
+			"HTTP or HTTPS addresses of the built-in schema registry, such as `http://localhost:8081`. HTTPS uses the admin listener's TLS settings.").notInKafka().
+			holdingURL(),
 		defineKey("schema.registry.listeners.optional", Bool, "false", nil,
 			"Whether the broker starts, with a warning, if an address of schema.registry.listeners is in use, or if the broker is secured and has no login that HTTP can carry.").notInKafka(),
 	}
@@ -31,12 +33,20 @@ func schemaRegistryKeys() []Key {
 // httpAddresses reads a key that lists the URLs of HTTP listeners.
 func httpAddresses(v values, key string) ([]string, error) {
 	for _, a := range v.list(key) {
-		u, err := url.Parse(a)
-		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.Port() == "" || strings.Trim(u.Path, "/") != "" {
-			return nil, keyErr(key, "%s: %q is not of the form http://host:port or https://host:port", key, a)
+		if !isListenerURL(a) {
+			return nil, keyErr(key, "%s: %q is not of the form http://host:port or https://host:port", key, RedactURL(a))
 		}
 	}
 	return v.list(key), nil
+}
+
+func isListenerURL(address string) bool {
+	u, err := url.Parse(address)
+	if err != nil {
+		return false
+	}
+	_, err = strconv.ParseUint(u.Port(), 10, 16)
+	return err == nil && (u.Scheme == "http" || u.Scheme == "https") && (u.Path == "" || u.Path == "/")
 }
 
 func anyHTTPS(addresses []string) bool {

@@ -2,13 +2,9 @@ package serve
 
 import (
 	"context"
-	"errors"
-	"log/slog"
 
 	"strandline/broker/dynamicconfig"
-	"strandline/broker/security/sasl"
 	"strandline/internal/keystore"
-	"strandline/metadata/config"
 	"strandline/server/certificates"
 )
 
@@ -35,17 +31,4 @@ func (n *Node) watchCertificates() *certificates.Watch {
 	})
 	n.onClose("certificate warnings", watch.Close)
 	return watch
-}
-
-// CheckSecurity reads the key stores and login settings as a start would.
-func CheckSecurity(b config.Broker) error {
-	keys, err := keystore.OpenSet(b.TLS, slog.New(slog.DiscardHandler), nil)
-	if err != nil {
-		return err
-	}
-	logins, err := sasl.New(sasl.Config{Broker: b})
-	if err == nil {
-		logins.Close()
-	}
-	return errors.Join(err, keys.Close(context.Background()))
 }

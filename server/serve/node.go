@@ -223,7 +223,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	n.keepMetadataSpaceReserved(onDisk)
 	if !cfg.Broker.HasRole(config.RoleBroker) {
 		if cfg.Attach != nil {
-			return nil, &ExitError{Code: ExitConfig, Err: errors.New("--attach needs a broker, but process.roles names none")}
+			return nil, &ExitError{Code: ExitConfig, Err: errAttachWithoutBroker}
 		}
 		if err := n.startController(ctx, began); err != nil {
 			return nil, err

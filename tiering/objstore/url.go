@@ -7,6 +7,8 @@ import (
 	"path"
 	"regexp"
 	"strings"
+
+	"strandline/metadata/config"
 )
 
 // The URL schemes.
@@ -20,13 +22,8 @@ const (
 
 const urlForms = "file:///DIR, s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, azblob://ACCOUNT/CONTAINER/PREFIX or mem:"
 
-var urlSecretPattern = regexp.MustCompile(`(//)[^/?][^?]*(@)|(\?).+`)
-
-// RedactURL hides the login and the query of a URL, even of a malformed one. Either may hold a secret.
-func RedactURL(raw string) string { return urlSecretPattern.ReplaceAllString(raw, "${1}${3}...${2}") }
-
 func urlError(raw, why string, a ...any) error {
-	return fmt.Errorf("%w %q: %s", ErrInvalidURL, RedactURL(raw), fmt.Sprintf(why, a...))
+	return fmt.Errorf("%w %q: %s", ErrInvalidURL, config.RedactURL(raw), fmt.Sprintf(why, a...))
 }
 
 // ParseURL parses a store's URL. The errors say what to write instead.

@@ -56,7 +56,7 @@ func TestParseURL(t *testing.T) {
 		"gs://":                  "gs://BUCKET",
 		"azblob://acme":          "ACCOUNT/CONTAINER",
 		"azblob://a.b.c/logs":    "ACCOUNT/CONTAINER",
-		"azblob://acme/logs?s=x": `logs?..."`,
+		"azblob://acme/logs?s=x": `logs?[hidden]"`,
 		"abfss://logs@acme":      "ACCOUNT/CONTAINER",
 		"mem:x":                  "mem: alone",
 	} {

@@ -71,7 +71,7 @@ func Command(version, commit string, console func() *httpauth.Pages) *cobra.Comm
 				src.Files = append(src.Files, awaited)
 			}
 			if checkConfig {
-				return AsExitError(printConfig(src))
+				return AsExitError(printConfig(cmd.Context(), src, attachment != nil))
 			}
 			return AsExitError(runServer(cmd.Context(), src, awaited, version, commit, console(), attachment))
 		},
@@ -148,7 +148,7 @@ func runServer(ctx context.Context, src configfile.Sources, awaited, version, co
 	return serve.Run(src, serve.Process{Command: os.Args[0], Version: version, Commit: commit, Stdout: os.Stdout, Stderr: os.Stderr, Stop: ctx.Done(), Console: console, Attach: attach})
 }
 
-func printConfig(src configfile.Sources) error {
+func printConfig(ctx context.Context, src configfile.Sources, attach bool) error {
 	effective, warnings, err := configfile.EffectiveConfig(src)
 	if err != nil {
 		return &serve.ExitError{Code: serve.ExitConfig, Err: err}
@@ -157,10 +157,11 @@ func printConfig(src configfile.Sources) error {
 		fmt.Fprintln(output.Stderr, "strandline: warning:", warning.Text)
 	}
 	broker, _, _, _ := configfile.Parse(src) // cannot fail: EffectiveConfig has already parsed src
-	// A missing or unreadable file is only a warning: the check may run before the files are installed, or as another user.
-	if err := serve.CheckSecurity(broker); errors.Is(err, os.ErrNotExist) || errors.Is(err, os.ErrPermission) {
-		fmt.Fprintln(output.Stderr, "strandline: warning: a start would fail now:", err)
-	} else if err != nil {
+	obstacles, err := serve.Check(ctx, broker, attach)
+	for _, obstacle := range obstacles {
+		fmt.Fprintln(output.Stderr, "strandline: warning: a start would fail now:", obstacle)
+	}
+	if err != nil {
 		return &serve.ExitError{Code: serve.ExitConfig, Err: err}
 	}
 	sort.Slice(effective, func(i, j int) bool { return effective[i].Key < effective[j].Key })

@@ -25,6 +25,9 @@ func DefaultCredentials() (azcore.TokenCredential, error) {
 	return azidentity.NewDefaultAzureCredential(nil)
 }
 
+// NoCredentials is for a store that is opened only to check its settings.
+func NoCredentials() (azcore.TokenCredential, error) { return nil, nil }
+
 // newClient creates an SDK client that does not retry, because objstore.Guard does.
 func newClient(session *httpstore.Session, account string, credentials Credentials) (*service.Client, error) {
 	c := session.Config

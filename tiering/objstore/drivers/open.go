@@ -80,11 +80,7 @@ func openDriver(ctx context.Context, cfg Config) (objstore.Store, error) {
 		}
 		return file.Open(file.Config{FS: fs, Dir: loc.Bucket, ReadOnly: cfg.ReadOnly, Lazy: cfg.Lazy}), nil
 	}
-	bucket := httpstore.Config{
-		Bucket: loc.Bucket, Prefix: loc.Prefix, Endpoint: cfg.Endpoint, Region: cfg.Region, PathStyle: cfg.PathStyle,
-		AccessKeyID: cfg.AccessKeyID, SecretAccessKey: cfg.SecretAccessKey, Answered: cfg.Answered,
-		Checksum: cfg.Checksum, KMSKeyID: cfg.KMSKeyID, StorageClass: cfg.StorageClass, PartBytes: cfg.PartBytes,
-	}
+	bucket := cfg.bucket(loc)
 	switch loc.Scheme {
 	case objstore.SchemeGCS:
 		return asStore(gcs.Open(bucket, gcs.DefaultCredentials))
@@ -98,6 +94,23 @@ func openDriver(ctx context.Context, cfg Config) (objstore.Store, error) {
 		return asStore(minio.Open(ctx, bucket))
 	}
 	return nil, &objstore.Error{Bucket: loc.Bucket, Class: objstore.ErrInvalid, Cause: fmt.Errorf("remote.store.driver=%q: want aws or minio", cfg.Driver)}
+}
+
+func (cfg Config) bucket(loc objstore.Location) httpstore.Config {
+	return httpstore.Config{
+		Bucket:          loc.Bucket,
+		Prefix:          loc.Prefix,
+		Endpoint:        cfg.Endpoint,
+		Region:          cfg.Region,
+		PathStyle:       cfg.PathStyle,
+		AccessKeyID:     cfg.AccessKeyID,
+		SecretAccessKey: cfg.SecretAccessKey,
+		Answered:        cfg.Answered,
+		Checksum:        cfg.Checksum,
+		KMSKeyID:        cfg.KMSKeyID,
+		StorageClass:    cfg.StorageClass,
+		PartBytes:       cfg.PartBytes,
+	}
 }
 
 // asStore converts a driver to a Store. After an error it returns a nil interface, not a typed nil.

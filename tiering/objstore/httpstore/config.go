@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"strandline/tiering/objstore"
+	"strandline/metadata/config"
 )
 
 // Sizes of parts.
@@ -78,10 +78,10 @@ func (c Config) normalise(checksums []string) (Config, error) {
 	}
 	u, err := url.Parse(c.Endpoint)
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
-		return c, fmt.Errorf("remote.store.endpoint=%q: want http://HOST:PORT or https://HOST:PORT", objstore.RedactURL(c.Endpoint))
+		return c, fmt.Errorf("remote.store.endpoint=%q: want http://HOST:PORT or https://HOST:PORT", config.RedactURL(c.Endpoint))
 	}
 	if u.Path != "" && u.Path != "/" || u.RawQuery != "" || u.User != nil {
-		return c, fmt.Errorf("remote.store.endpoint=%q: only a scheme, host and port; the bucket goes into the store's URL", objstore.RedactURL(c.Endpoint))
+		return c, fmt.Errorf("remote.store.endpoint=%q: only a scheme, host and port; the bucket goes into the store's URL", config.RedactURL(c.Endpoint))
 	}
 	c.Endpoint = u.Scheme + "://" + u.Host
 	// An IP address or localhost cannot take the bucket as a subdomain.

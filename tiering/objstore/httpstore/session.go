@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"strandline/metadata/config"
 	"strandline/tiering/objstore"
 )
 
@@ -40,7 +41,8 @@ type Session struct {
 func NewSession(cfg Config, protocol Protocol) (*Session, error) {
 	cfg, err := cfg.normalise(protocol.Checksums)
 	if err != nil {
-		return nil, &objstore.Error{Bucket: cfg.Bucket, Endpoint: cfg.Endpoint, Class: objstore.ErrInvalid, Cause: err}
+		endpoint := config.RedactURL(cfg.Endpoint)
+		return nil, &objstore.Error{Bucket: cfg.Bucket, Endpoint: endpoint, Class: objstore.ErrInvalid, Cause: err}
 	}
 	s := &Session{Config: cfg, protocol: protocol, location: objstore.Location{Scheme: protocol.Scheme, Bucket: cfg.Bucket, Prefix: cfg.Prefix}}
 	if u, err := url.Parse(cfg.Endpoint); err == nil {
