@@ -2,6 +2,8 @@ package location
 
 import (
 	"fmt"
+	"net"
+	"net/url"
 	"time"
 
 	"strandline/internal/cluster"
@@ -11,8 +13,8 @@ import (
 const (
 	// cloudDoubtPeriod is how long S3 may miss new objects after versioning is first enabled.
 	cloudDoubtPeriod = 15 * time.Minute
-	// endpointDoubtPeriod is shorter, because an endpoint such as localhost may well be another store on each machine.
-	endpointDoubtPeriod = 30 * time.Second
+	// loopbackDoubtPeriod is shorter, because localhost may well be another store on each machine.
+	loopbackDoubtPeriod = 30 * time.Second
 )
 
 // errInDoubt is the answer while a failed proof is repeated (S9).
@@ -24,10 +26,15 @@ func doubtPeriod(here, there objstore.Location) time.Duration {
 	switch {
 	case !here.IsBucket() || here != there:
 		return 0
-	case here.Endpoint == "":
-		return cloudDoubtPeriod
+	case isLoopback(here.Endpoint):
+		return loopbackDoubtPeriod
 	}
-	return endpointDoubtPeriod
+	return cloudDoubtPeriod
+}
+
+func isLoopback(endpoint string) bool {
+	host := (&url.URL{Host: endpoint}).Hostname()
+	return host == "localhost" || net.ParseIP(host).IsLoopback()
 }
 
 // doubt describes a series of failed proofs. The zero value leaves no doubt about a verdict.

@@ -52,7 +52,7 @@ func TestAListedObjectIsAProof(t *testing.T) {
 func TestAPassingDoubtIsNoVerdict(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		settled := time.Now().Add(10 * time.Minute)
-		store := youngBucket{Store: mem.New(), reads: settled, lists: settled}
+		store := youngBucket{Store: mem.New(), endpoint: "store.example", reads: settled, lists: settled}
 		unused := newBrokers(t, location.CheckerConfig{InUse: no}, store, store)[0]
 		unused.start()
 		require.ErrorIs(t, unused.MayTier(t.Context()), location.ErrSharingUnproved)
