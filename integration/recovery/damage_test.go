@@ -80,3 +80,37 @@ func TestDamageThatVerifyFoundShowsUntilItIsRepaired(t *testing.T) {
 	s.run("topic", "delete", "t")
 	awaitNone("the object has left the catalog")
 }
+
+func TestDamageThatNoReplicaCanRepairOutlivesTheBrokers(t *testing.T) {
+	t.Parallel()
+	dir, set := folderStore(t)
+	s := startSite(t, 3, set)
+	s.CreateTopic("t", 1, 3, "internal.segment.bytes=2048")
+	s.fill("t", 1, 2, "first")
+	s.flush("t")
+	require.Zero(t, s.Node(3).Stop())
+	s.Controller()
+	snapshots := filesIn(t, dir, "cluster-")
+	snapshot := snapshots[len(snapshots)-1]
+	intact, err := os.ReadFile(snapshot)
+	require.NoError(t, err)
+	rewriteFile(t, snapshot, flipOneBit)
+	allCount := func(want float64, why string) {
+		t.Helper()
+		for _, node := range s.Nodes {
+			kit.Eventually(t, kit.ClusterTimeout, why, func() bool {
+				return node.Metric("strandline_remote_bad_objects") == want
+			})
+		}
+	}
+
+	out, stderr, _ := s.Node(1).CLI("", "tier", "verify")
+	require.Contains(t, out, filepath.Base(snapshot), stderr)
+	s.KillAll()
+	s.Start()
+	allCount(1, "also the broker that was down knows the damage")
+	s.awaitCheck("at least 1 bad object")
+
+	rewriteFile(t, snapshot, func([]byte) []byte { return intact })
+	allCount(0, "a saved finding ends once the object is back")
+}

@@ -136,7 +136,7 @@ func (b *badObjects) clearAfterGoodRead(id cluster.SegmentID, key string, from, 
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if f := b.findings[key]; f != nil {
-		f.read = true
+		f.recheck = true
 	}
 	o, ok := b.objects[id]
 	if at := o.damagePosition(); !ok || at >= 0 && (at < from || at >= to) {

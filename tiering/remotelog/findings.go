@@ -46,7 +46,7 @@ type trackedFinding struct {
 	Finding
 	segment    catalog.Segment
 	noted, due time.Time
-	read       bool // a read of the object has succeeded since the last check
+	recheck    bool // the finding is unconfirmed, or a read has succeeded since the last check
 }
 
 // RecordFinding logs and remembers what a verification on this broker has found.
@@ -90,12 +90,21 @@ func (l *Log) FindingsToRecheck() (due []Finding) {
 	defer l.bad.mu.Unlock()
 	now := time.Now()
 	for _, f := range l.bad.findings {
-		if (f.read || f.Segment == cluster.SegmentID{}) && !now.Before(f.due) {
-			f.read, f.due = false, now.Add(min(max(now.Sub(f.noted)/10, recheckIntervalMin), recheckIntervalMax))
+		if (f.recheck || f.Segment == cluster.SegmentID{}) && !now.Before(f.due) {
+			f.recheck, f.due = false, now.Add(min(max(now.Sub(f.noted)/10, recheckIntervalMin), recheckIntervalMax))
 			due = append(due, f.Finding)
 		}
 	}
 	return due
+}
+
+// RecheckLater makes FindingsToRecheck return a finding again, because its check has failed without a result.
+func (l *Log) RecheckLater(key string) {
+	l.bad.mu.Lock()
+	defer l.bad.mu.Unlock()
+	if f := l.bad.findings[key]; f != nil {
+		f.recheck = true
+	}
 }
 
 // badObjectOf converts a Finding to a BadObject. It returns false if the object's segment is no longer live.
@@ -149,6 +158,6 @@ func (b *badObjects) addFinding(f Finding, seg catalog.Segment, unconfirmed bool
 		}
 		delete(b.findings, oldest.Key)
 	}
-	b.findings[f.Key] = &trackedFinding{Finding: f, segment: seg, noted: time.Now(), read: unconfirmed}
+	b.findings[f.Key] = &trackedFinding{Finding: f, segment: seg, noted: time.Now(), recheck: unconfirmed}
 	return !known
 }

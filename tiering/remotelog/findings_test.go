@@ -68,3 +68,31 @@ func TestAVerdictEndsOnlyWhatItCovers(t *testing.T) {
 		require.Empty(t, w.log.BadObjects())
 	})
 }
+
+func TestAnUnconfirmedFindingIsCheckedUntilThereIsAResult(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 16<<20)
+		r := w.replica(0, 2, 2, 16)
+		seg := w.live(r)[0]
+		w.log.ReportBadObject(r.TopicPartition(), seg, remotelog.ErrMissingObject)
+		require.Len(t, w.log.FindingsToRecheck(), 1)
+		w.log.RecheckLater(seg.Key)
+		require.Empty(t, w.log.FindingsToRecheck(), "checks keep their distance")
+		for _, want := range []int{1, 0} {
+			time.Sleep(time.Minute) // on the fake clock
+			require.Len(t, w.log.FindingsToRecheck(), want)
+		}
+	})
+}
+
+func TestARefusedReadProvesNoDamage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 16<<20)
+		w.log.RecordFinding(remotelog.Finding{Key: "denied", Withheld: true})
+		w.log.RecordFinding(remotelog.Finding{Key: "snapshot"})
+		proven := w.log.DamagedOrMissing()
+		require.Len(t, proven, 1)
+		require.Equal(t, "snapshot", proven[0].Key)
+		require.Empty(t, w.log.Repairable())
+	})
+}

@@ -16,7 +16,7 @@ func (b BadObject) Finding() Finding {
 
 // ReportBadObject records an object that another task has found damaged or missing.
 func (l *Log) ReportBadObject(tp cluster.TopicPartition, seg catalog.Segment, err error) {
-	if seg.Repairable() {
+	if seg.State == catalog.Live {
 		l.AddUnconfirmedFindings([]Finding{{Key: seg.Key, Partition: tp, Segment: seg.ID, Problem: err.Error()}})
 	}
 }
@@ -31,9 +31,14 @@ func (l *Log) AddUnconfirmedFindings(findings []Finding) {
 	}
 }
 
+// DamagedOrMissing returns the bad objects of every kind, except those that the store only refused or failed to send.
+func (l *Log) DamagedOrMissing() []BadObject {
+	return slices.DeleteFunc(l.BadObjects(), func(o BadObject) bool { return o.withheld })
+}
+
 // Repairable returns the damaged and missing objects that a replica's log could replace.
 func (l *Log) Repairable() []BadObject {
-	return slices.DeleteFunc(l.BadObjects(), func(o BadObject) bool { return o.withheld || !o.Segment.Repairable() })
+	return slices.DeleteFunc(l.DamagedOrMissing(), func(o BadObject) bool { return !o.Segment.Repairable() })
 }
 
 // damaged returns a partition's damaged and missing segments. They may no longer be live.

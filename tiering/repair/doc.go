@@ -20,6 +20,9 @@
 //     sweeper deletes the other uploads.
 //   - M5 In a cluster, the swap waits until another broker has found the new object (location S6).
 //     This broker's path may lead to a copy of the store, where an intact object only looks bad.
+//   - M6 The file and the exchange of M3 cover every damaged or missing object, also one that no
+//     replica can repair. All brokers learn of those without records. A refused read is left out.
+//     A broker reads each object again that it learns of in these ways, so a wrong report ends.
 //
 // Goroutines: one shares the findings, with one more for each broker that it calls, and one
 // repairs. Close cancels them and waits.

@@ -21,6 +21,7 @@ const (
 	// exchangeTimeout bounds the wait for another broker.
 	exchangeTimeout = 2 * time.Second
 	// badObjectsFileName is the file in metadata.log.dir that persists the list of bad objects across restarts.
+	// It is a JSON list of remotelog.Finding, whose length remotelog.MaxBadObjects bounds.
 	badObjectsFileName = "bad-objects.json"
 )
 
@@ -41,7 +42,7 @@ func (r *Repairer) loadFindings() {
 }
 
 func (r *Repairer) findings() (all []remotelog.Finding) {
-	for _, o := range r.cfg.Remote.Repairable() {
+	for _, o := range r.cfg.Remote.DamagedOrMissing() {
 		all = append(all, o.Finding())
 	}
 	return all
@@ -69,9 +70,13 @@ func (r *Repairer) shareBadObjectsWithPeers() {
 }
 
 // findingsForBrokerReplicas returns the bad objects that belong to partitions with a replica on the given broker.
+// It adds those without records, which any recovery may need.
 func (r *Repairer) findingsForBrokerReplicas(broker cluster.BrokerID, all []remotelog.Finding) []remotelog.Finding {
 	img := r.cfg.Image()
 	return slices.DeleteFunc(slices.Clone(all), func(f remotelog.Finding) bool {
+		if f.Segment == (cluster.SegmentID{}) {
+			return false
+		}
 		_, p, ok := img.Partition(f.Partition)
 		return !ok || !slices.Contains(p.Replicas, broker)
 	})

@@ -13,7 +13,8 @@
 //   - Y4 Every broker that answers has a run's verdict before the command ends. So the findings
 //     outlive a restart of this broker, and any leader's reads can lead to another check.
 //   - Y5 A broker clears findings only if it reads the same store as most others. An object
-//     that is intact in a copy of the store must not release the replicas' local segments.
+//     that is intact in a copy of the store must not release the replicas' local segments. Any broker
+//     may clear its own finding of an object that no replica can repair.
 //
 // Goroutines: one for each run, its readers, and one that checks findings again; Close cancels them and waits.
 //

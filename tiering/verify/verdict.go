@@ -73,7 +73,9 @@ func (s *Service) recheckLoop() {
 	r.limit.SetRate(recheckBytesPerSecond)
 	for chans.Sleep(s.ctx, recheckInterval) {
 		for _, f := range s.cfg.Remote.FindingsToRecheck() {
-			_, _ = s.recheckFinding(s.ctx, r, f) // after an error the finding stays
+			if _, err := s.recheckFinding(s.ctx, r, f); err != nil {
+				s.cfg.Remote.RecheckLater(f.Key)
+			}
 		}
 	}
 }
@@ -92,10 +94,19 @@ func (s *Service) recheckFinding(ctx context.Context, r *verification, f remotel
 		return bad, err
 	}
 	if err := s.cfg.ConfirmPath(ctx); err != nil {
+		s.clearOwnFinding(f, began)
 		return false, err
 	}
 	s.broadcastResult(remotelog.VerifyResult{Keys: []string{f.Key}}, began)
 	return false, nil
+}
+
+// clearOwnFinding clears the finding of an intact object on this broker alone, unless it holds local segments (Y5).
+// Brokers with private stores never confirm their paths, and would otherwise keep the finding for good.
+func (s *Service) clearOwnFinding(f remotelog.Finding, began time.Time) {
+	if segment, _, err := s.cfg.Catalog.Find(f.Partition, f.Segment); err == nil && !segment.Repairable() {
+		s.cfg.Remote.ApplyVerifyResult(remotelog.VerifyResult{Keys: []string{f.Key}, Took: time.Since(began)})
+	}
 }
 
 // recheck reads the object of a finding again, with the checks of a verification.
