@@ -50,6 +50,7 @@ type Coordinator struct {
 	cfg        Config
 	runtime    *coordruntime.Runtime
 	completers sync.WaitGroup
+	starts     sync.Map // its keys are the *txnStart of all shards' open transactions
 
 	open                                  [txn.PrepareAbort + 1]atomic.Int64 // by state
 	committed, aborted, timedOut, expired atomic.Int64

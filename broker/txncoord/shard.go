@@ -36,6 +36,7 @@ type shard struct {
 type openTxn struct {
 	state    txn.State
 	deadline time.Time
+	start    *txnStart
 }
 
 func (c *Coordinator) newShard(partition int32, epoch cluster.LeaderEpoch) coordruntime.Machine {
@@ -70,6 +71,7 @@ func (s *shard) Unload(err error) {
 		s.failParked(id, toTxnError(err))
 	}
 	for _, o := range s.open {
+		s.c.starts.Delete(o.start)
 		s.adjustOpenTxnCount(o.state, -1)
 	}
 }
@@ -118,8 +120,13 @@ func (s *shard) trackTransaction(began time.Time, id string, m txn.Metadata) {
 		o = openTxn{deadline: began.Add(time.Duration(m.TimeoutMs) * time.Millisecond)}
 	}
 	if !m.State.IsOpen() {
+		s.c.starts.Delete(o.start)
 		delete(s.open, id)
 		return
+	}
+	if !wasOpen {
+		o.start = &txnStart{partition: s.partition, producer: m.Producer.ID, at: time.UnixMilli(m.StartMs)}
+		s.c.starts.Store(o.start, nil)
 	}
 	o.state = m.State
 	s.open[id] = o

@@ -236,6 +236,18 @@ func TestStatusShowsWhatATransactionHoldsBack(t *testing.T) {
 	require.Zero(t, c.metric("strandline_oldest_open_transaction_seconds"))
 }
 
+func TestATransactionKeepsItsAgeOverARestart(t *testing.T) {
+	c := newConsole(t, 1)
+	c.begin("app", 0)
+	open := time.Now()
+	require.Zero(t, c.Node(1).Stop())
+	c.Start()
+	kit.Eventually(t, kit.ClusterTimeout, "the age includes the time before the restart", func() bool {
+		least := time.Since(open).Seconds()
+		return c.metric("strandline_oldest_open_transaction_seconds") >= least
+	})
+}
+
 func TestMetricsNameOnlyTheOldestTransactions(t *testing.T) {
 	c := newConsole(t, 1)
 	c.begin("app", 11, 10, 9, 8, 7, 6, 5, 4, 3, 2, 1, 0)

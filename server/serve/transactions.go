@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"strandline/broker/txn"
+	"strandline/broker/txnage"
 	"strandline/broker/txncoord"
 	"strandline/internal/cluster"
 	"strandline/server/status/metrics"
@@ -20,6 +21,12 @@ func (n *Node) startTransactions(context.Context) error {
 	})
 	n.coordinated[txn.Topic] = n.transactions.Runtime()
 	n.router.SetCoordinator(n.transactions)
+	n.status.TxnAges = txnage.New(txnage.Config{
+		Mesh:        n.mesh,
+		Image:       n.meta.Image,
+		Coordinated: n.transactions.Ages,
+		Now:         n.cfg.Now,
+	})
 	n.onClose("transactions", n.closeTransactions)
 	n.registry.MustRegister(metrics.Transactions(n.transactions))
 	return nil

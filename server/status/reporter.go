@@ -15,6 +15,7 @@ import (
 	"strandline/broker/replicas"
 	"strandline/broker/security/audit"
 	"strandline/broker/security/authorizer"
+	"strandline/broker/txnage"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 	"strandline/internal/peer"
@@ -73,7 +74,8 @@ type Reporter struct {
 
 	Certificates *certificates.Watch
 
-	// Replicas and Parts are set later in the start, and stay nil without the broker role.
+	// TxnAges, Replicas and Parts are set later in the start, and stay nil without the broker role.
+	TxnAges  *txnage.Ages
 	Replicas *replicas.Manager
 	Parts    *BrokerParts
 

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"strandline/admin/report"
 	"strandline/admin/units"
@@ -108,7 +107,7 @@ func (r *Reporter) describePartition(t *image.Topic, index int32) report.Partiti
 	if n := len(s.Segments); n > 0 {
 		p.ActiveOffset = new(s.Segments[n-1].Base)
 	}
-	p.OpenTransaction = describeOldestOpenTransaction(&s, r.Now())
+	p.OpenTransaction = r.describeOldestOpenTransaction(&s)
 	if p.TierCompaction = r.tierCompaction(tp, o.Settings); p.TierCompaction != nil {
 		p.Compaction = p.TierCompaction.Detail
 	} else if c := o.Compaction; c != nil {
@@ -163,12 +162,16 @@ func nextRetentionText(o replicas.ReplicaReport) string {
 }
 
 // describeOldestOpenTransaction describes a partition's earliest open transaction, or returns nil.
-func describeOldestOpenTransaction(s *partition.Status, now time.Time) *report.OpenTransaction {
+func (r *Reporter) describeOldestOpenTransaction(s *partition.Status) *report.OpenTransaction {
 	if s.OpenTxns == 0 {
 		return nil
 	}
 	return &report.OpenTransaction{
-		ProducerID: s.OldestTxn.ProducerID, StartOffset: s.OldestTxn.First, AgeSeconds: max(0, now.Sub(s.OldestTxn.Since).Seconds()),
-		HeldRecords: int64(max(0, s.HighWatermark-s.LastStableOffset)), HeldSegments: s.HeldSegments, Others: s.OpenTxns - 1,
+		ProducerID:   s.OldestTxn.ProducerID,
+		StartOffset:  s.OldestTxn.First,
+		AgeSeconds:   r.TxnAges.Of(s.OldestTxn).Seconds(),
+		HeldRecords:  int64(max(0, s.HighWatermark-s.LastStableOffset)),
+		HeldSegments: s.HeldSegments,
+		Others:       s.OpenTxns - 1,
 	}
 }

@@ -37,7 +37,7 @@ func openTransactions(r *status.Reporter) prometheus.Collector {
 		}
 		var all []held
 		var longest time.Duration
-		now, img := r.Now(), r.Meta.Image()
+		img := r.Meta.Image()
 		for p := range r.Replicas.All() {
 			count, oldest := p.OpenTxns()
 			if _, leads := p.Leading(); !leads || count == 0 {
@@ -45,7 +45,7 @@ func openTransactions(r *status.Reporter) prometheus.Collector {
 			}
 			// Skip deleted topics: their labels could collide with those of a new topic of the same name.
 			if _, exists := img.TopicByID(p.TopicPartition().Topic); exists {
-				age := max(0, now.Sub(oldest.Since))
+				age := r.TxnAges.Of(oldest)
 				all, longest = append(all, held{p, age}), max(longest, age)
 			}
 		}

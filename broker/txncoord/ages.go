@@ -1,0 +1,33 @@
+package txncoord
+
+import (
+	"time"
+
+	"strandline/broker/txn"
+	"strandline/internal/cluster"
+)
+
+// txnStart says when an open transaction began, by the wall clock. It never changes.
+type txnStart struct {
+	partition int32 // of txn.Topic
+	producer  cluster.ProducerID
+	at        time.Time
+}
+
+// Ages returns the age of each producer's open transaction. It waits for no shard and reads no disk. It leaves out a
+// partition without a lease, whose producers may have begun later transactions elsewhere (X1).
+func (c *Coordinator) Ages() map[cluster.ProducerID]time.Duration {
+	topic, exists := c.cfg.Image().Topic(txn.Topic)
+	if !exists {
+		return nil
+	}
+	ages := map[cluster.ProducerID]time.Duration{}
+	now := c.cfg.Now()
+	for key := range c.starts.Range {
+		start := key.(*txnStart)
+		if c.cfg.Leads(cluster.TopicPartition{Topic: topic.ID, Partition: start.partition}) {
+			ages[start.producer] = max(0, now.Sub(start.at))
+		}
+	}
+	return ages
+}
