@@ -29,7 +29,7 @@ type PartitionState struct {
 	LogStartConfirmed bool `json:"logStartConfirmed"`
 	// Undeleted counts the offsets that the source has brought back after this log had followed their deletion.
 	Undeleted int64 `json:"undeleted,omitempty"`
-	// Skipped counts the offsets that the source deleted before this leader could copy them.
+	// Skipped counts the offsets that the source deleted before they were copied, whether stored or not.
 	Skipped  int64     `json:"skipped,omitempty"`
 	Reason   string    `json:"reason,omitempty"` // why the partition waits; it names no topic
 	OpenTxns []OpenTxn `json:"openTxns,omitempty"`

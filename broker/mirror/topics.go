@@ -89,6 +89,7 @@ type Topic struct {
 	ID       cluster.TopicID
 	SourceID cluster.TopicID    // zero if unknown
 	Leaders  []cluster.BrokerID // by partition
+	Skipped  map[int32]int64    // by partition, how many offsets the source deleted before they were copied
 	Stopped  string             // why it has stopped, or ""
 	// SyncedAt is mirror.synced.ms. It and DeleteRetention matter only if the topic is Compacted.
 	SyncedAt        time.Time
@@ -132,7 +133,7 @@ func (t Topic) Status(states States, detached bool) TopicStatus {
 		}
 		s.Partitions = append(s.Partitions, PartitionLag{
 			Partition: int32(i), Leader: leader, HighWatermark: p.HighWatermark, SourceEnd: p.SourceEnd,
-			Lag: p.Lag, LagSeconds: p.LagSeconds, Skipped: p.Skipped, Reason: p.Reason,
+			Lag: p.Lag, LagSeconds: p.LagSeconds, Skipped: max(p.Skipped, t.Skipped[int32(i)]), Reason: p.Reason,
 		})
 		s.Lag = unlessUnknown(s.Lag+p.Lag, s.Lag, p.Lag)
 		s.LagSeconds = unlessUnknown(max(s.LagSeconds, p.LagSeconds), s.LagSeconds, p.LagSeconds)

@@ -64,3 +64,10 @@ func TestTheTimeBehindIsUnknownWithoutASourceEnd(t *testing.T) {
 	s := exactCopy().Topics[0].Status(States{orders0: {SourceEnd: -1, Lag: -1, LagSeconds: 0.2}}, false)
 	require.Equal(t, []float64{-1, -1}, []float64{s.LagSeconds, s.Partitions[0].LagSeconds})
 }
+
+func TestSkippedOffsetsShowWithoutALeader(t *testing.T) {
+	topic := exactCopy().Topics[0]
+	topic.Skipped = map[int32]int64{0: 900}
+	require.EqualValues(t, 900, topic.Status(nil, false).Partitions[0].Skipped)
+	require.EqualValues(t, 950, topic.Status(States{orders0: {Skipped: 950}}, false).Partitions[0].Skipped)
+}

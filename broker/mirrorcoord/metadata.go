@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"strandline/broker/mirror"
+	"strandline/internal/cluster"
 	"strandline/metadata/image"
 	"strandline/metadata/request"
 )
@@ -63,10 +64,22 @@ func topicsByMirror(img *image.Image) map[string][]mirror.Topic {
 	}
 	for t := range img.Topics() {
 		if t.IsMirror() {
-			all[t.Mirror()] = append(all[t.Mirror()], mirrorTopic(t))
+			m := mirrorTopic(t)
+			m.Skipped = skippedCounts(img, t)
+			all[t.Mirror()] = append(all[t.Mirror()], m)
 		}
 	}
 	return all
+}
+
+func skippedCounts(img *image.Image, t *image.Topic) map[int32]int64 {
+	counts := map[int32]int64{}
+	for p := range int32(len(t.Partitions)) {
+		if count := img.SkippedOffsets(cluster.TopicPartition{Topic: t.ID, Partition: p}).Count(); count > 0 {
+			counts[p] = count
+		}
+	}
+	return counts
 }
 
 const deleteRetentionKey = "delete.retention.ms"

@@ -153,3 +153,27 @@ func TestASlowProducerPreventsAPromotion(t *testing.T) {
 	})
 	here.requireReadOnly("orders")
 }
+
+func TestSkippedOffsetsOutliveTheBrokers(t *testing.T) {
+	t.Parallel()
+	source, here := start(t, 1), start(t, 1)
+	source.CreateTopic("orders", 1, 1)
+	source.Write("orders", 0, "a", "b", "c")
+	here.create(source, "")
+	here.awaitTopic("orders", mirror.TopicCaughtUp)
+	require.Zero(t, here.Node(1).Stop())
+	source.Write("orders", 0, kit.Numbered("late", 9)...)
+	source.run("topic trim orders --before 10 --execute")
+	here.Start()
+	here.awaitTopic("orders", mirror.TopicCaughtUp)
+
+	require.Zero(t, here.Node(1).Stop())
+	here.Start()
+	const loss = "orders: the source deleted 7 offsets"
+	require.Contains(t, here.run("mirror status old"), loss)
+	here.awaitTopic("orders", mirror.TopicCaughtUp)
+	plan, _, _ := here.Node(1).CLI("", "mirror", "promote", "old")
+	require.Contains(t, plan, loss)
+	here.run("mirror delete old")
+	require.Contains(t, here.run("mirror status old"), loss)
+}

@@ -271,6 +271,8 @@ func (c *Controller) Handle(req request.Request, now time.Time) Output {
 		return c.takeOutputWithResult(nil, c.stopMirrorTopic(r))
 	case request.NoteSourceLeaders:
 		return c.takeOutputWithResult(nil, c.noteSourceLeaders(r))
+	case request.NoteSkippedOffsets:
+		return c.takeOutputWithResult(nil, c.noteSkippedOffsets(r))
 	case request.PromoteMirrorTopics:
 		return c.takeOutputWithResult(nil, c.promoteMirrorTopics(r))
 	case request.CopyMirrorACLs:

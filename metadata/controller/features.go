@@ -50,7 +50,7 @@ func (c *Controller) raiseMetadataLevel(level, transactionVersion cluster.Featur
 	purpose := "transactions; releases without them"
 	switch level {
 	case image.UpkeepLevel:
-		purpose = "a cluster-wide recovery window, stored findings and balancing by load; releases without them"
+		purpose = "a cluster-wide recovery window, a mirror's skipped offsets and balancing by load; releases without them"
 	case image.AttachLevel:
 		purpose = "attached and protected topics; releases without them"
 	case image.RepairLevel:

@@ -121,6 +121,24 @@ func (c *Controller) noteSourceLeaders(r request.NoteSourceLeaders) error {
 	return c.propose(image.SourceLeaderRecords(r.Mirror, current))
 }
 
+func (c *Controller) noteSkippedOffsets(r request.NoteSkippedOffsets) error {
+	t, p, ok := c.img.Partition(r.Partition)
+	if !ok || !t.IsMirror() {
+		return request.Refuse(request.ErrUnknownTopicID, "The partition is no longer mirrored.")
+	}
+	if p.LeaderEpoch != r.LeaderEpoch { // a later leader may have copied what this one lacks
+		return request.Refuse(request.ErrFencedLeaderEpoch, "The partition has another leader epoch.")
+	}
+	if err := c.requireMetadataLevel(image.UpkeepLevel, c.img.SkippedOffsetsUnsupportedReason()); err != nil {
+		return err
+	}
+	skipped := c.img.SkippedOffsets(r.Partition).With(r.Add...)
+	if r.WithdrawFrom != cluster.NoOffset {
+		skipped = skipped.Below(r.WithdrawFrom)
+	}
+	return c.propose(image.SkippedOffsetsRecords(r.Partition, skipped))
+}
+
 func (c *Controller) promoteMirrorTopics(r request.PromoteMirrorTopics) error {
 	var records []command.Record
 	var names []string
@@ -135,6 +153,7 @@ func (c *Controller) promoteMirrorTopics(r request.PromoteMirrorTopics) error {
 			maps.DeleteFunc(after, func(key, _ string) bool { return config.IsMirrorStateKey(key) })
 			records = append(records, topicConfigsChanged(t, command.ChangesBetween(t.Configs, after)...))
 			records = append(records, c.nextLeaderEpochRecords(t)...) // leaders treat a promotion as an election (M8)
+			records = append(records, c.img.SkippedOffsetsDeletionRecords(t)...)
 			names, chosen[id] = append(names, t.Name), true
 		}
 	}

@@ -211,3 +211,36 @@ func TestOnlyTheLeaderNotesTheSourcesLeader(t *testing.T) {
 	_, ok = note(epoch)
 	require.False(t, ok, "the notes end with their mirror")
 }
+
+func TestSkippedOffsetsLastAsLongAsTheirMirrorTopic(t *testing.T) {
+	for _, promotes := range []bool{false, true} {
+		f := mirroringFleet(t)
+		tp := cluster.TopicPartition{Topic: f.topic("t").ID}
+		note := request.NoteSkippedOffsets{
+			Partition:    tp,
+			LeaderEpoch:  f.topic("t").Partitions[0].LeaderEpoch - 1,
+			Add:          []request.OffsetRange{{From: 100, To: 1000}},
+			WithdrawFrom: cluster.NoOffset,
+		}
+		require.ErrorIs(t, f.ask(note), request.ErrFencedLeaderEpoch)
+		require.Equal(t, image.MirrorLevel, f.img.Level())
+
+		note.LeaderEpoch++
+		f.must(note)
+		f.must(note)
+		require.EqualValues(t, 900, f.img.SkippedOffsets(tp).Count())
+		require.Equal(t, image.UpkeepLevel, f.img.Level())
+
+		f.must(request.NoteSkippedOffsets{Partition: tp, LeaderEpoch: note.LeaderEpoch, WithdrawFrom: 500})
+		f.must(request.DeleteMirror{Name: "old"})
+		require.EqualValues(t, 400, f.img.SkippedOffsets(tp).Count())
+
+		if promotes {
+			f.must(request.PromoteMirrorTopics{Mirror: "old", Topics: []cluster.TopicID{tp.Topic}})
+		} else {
+			f.must(request.DeleteTopics{Topics: []request.TopicRef{{Name: "t"}}})
+		}
+		require.ErrorIs(t, f.ask(note), request.ErrUnknownTopicID)
+		require.Zero(t, f.img.SkippedOffsets(tp))
+	}
+}

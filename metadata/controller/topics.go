@@ -244,6 +244,7 @@ func (c *Controller) deleteTopics(r request.DeleteTopics) (request.Result, error
 			result.Errs[n] = request.Refuse(request.ErrInvalidRequest, "Duplicate topic id.")
 		default:
 			records, deleted = append(records, command.TopicDeleted{Topic: t.ID}), append(deleted, t)
+			records = append(records, c.img.SkippedOffsetsDeletionRecords(t)...)
 		}
 	}
 	if len(deleted) > 0 {

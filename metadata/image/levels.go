@@ -38,8 +38,8 @@ func (i *Image) RepairUnsupportedReason() string {
 	return i.levelUnsupportedReason("Repairs of objects need", RepairLevel)
 }
 
-// UpkeepLevel is the metadata format version needed for a cluster-wide recovery window, for stored reports of damage
-// and loss, and for balancing by load. The first use of one of them upgrades the cluster to it.
+// UpkeepLevel is the metadata format version needed for a cluster-wide recovery window, for a mirror's skipped
+// offsets, and for balancing by load. The first use of one of them upgrades the cluster to it.
 const UpkeepLevel cluster.FeatureLevel = 8
 
 // UpkeepUnsupportedReason says why a feature of UpkeepLevel cannot be used yet, or "". The feature's name starts the

@@ -72,6 +72,9 @@ type SourceLeader struct {
 	Tiered  bool // the source's topic had remote.storage.enable
 }
 
+// NoSourceLeader is the Broker of a SourceLeader that says only that the copy began while the source was empty.
+const NoSourceLeader = -1
+
 // NoteSourceLeaders replaces the SourceLeader of some mirror partitions. It skips a partition that is no longer the
 // mirror's, or has another leader epoch here. The answer is nil.
 type NoteSourceLeaders struct {

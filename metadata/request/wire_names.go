@@ -34,6 +34,7 @@ var requestTypes = typesByName(
 	MarkRestore{},
 	NoteDeletedGroup{},
 	NoteSchemaID{},
+	NoteSkippedOffsets{},
 	NoteSourceLeaders{},
 	PromoteMirrorTopics{},
 	PublishSegment{},

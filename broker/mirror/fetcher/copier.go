@@ -47,7 +47,7 @@ type copier struct {
 	sourceStart cluster.Offset
 	sourceEnd   cluster.Offset
 	compared    bool
-	skipped     int64
+	unstored    []request.OffsetRange // skipped offsets that the metadata lacks; also changed by storeUnstored
 	reason      string
 	// fullComparisonAt is the log end offset at which the whole log must be compared, because it may lack a tombstone.
 	// It is 0 if there is no such need.
@@ -86,6 +86,7 @@ func (c *copier) clearFailures() {
 
 // describe adds what the copier knows to a state that has the log's offsets.
 func (c *copier) describe(s *mirror.PartitionState, now time.Time) {
+	skipped, _ := c.m.host.skippedOffsets(c.id)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.progress.Commit(s.HighWatermark)
@@ -98,7 +99,8 @@ func (c *copier) describe(s *mirror.PartitionState, now time.Time) {
 	if s.Compared && c.sourceStart >= 0 {
 		s.Undeleted = int64(max(s.LogStart-c.sourceStart, 0))
 	}
-	s.Skipped, s.Reason = c.skipped, c.reason
+	s.Skipped = skipped.With(c.unstored...).Count()
+	s.Reason = c.reason
 }
 
 // append stores fetched batches, and returns their size.

@@ -12,5 +12,5 @@
 // May not touch: files, and any metadata except that leader and the reason for which a topic has stopped.
 //
 // Goroutines: one that follows the image; two for each mirror, and one for each source broker; one for each partition
-// while it joins or raises its log start offset. Close ends them all.
+// while it joins, raises its log start offset or has skipped offsets to store. Close ends them all.
 package fetcher

@@ -200,6 +200,11 @@ func (f *Fetchers) sourceLeader(name string, id cluster.TopicPartition) (*reques
 	return nil, epoch
 }
 
+func (f *Fetchers) skippedOffsets(id cluster.TopicPartition) (stored request.SkippedOffsets, storable bool) {
+	img := f.cfg.Metadata.Image()
+	return img.SkippedOffsets(id), img.SkippedOffsetsUnsupportedReason() == ""
+}
+
 func (f *Fetchers) submit(ctx context.Context, req request.Request) error {
 	_, err := f.cfg.Metadata.Submit(ctx, req)
 	return err

@@ -114,7 +114,9 @@ type world struct {
 	sourceID     cluster.TopicID
 	syncedAt     time.Time
 	stopped      string
-	served       [2]*request.SourceLeader // as stored in the metadata
+	served       [2]*request.SourceLeader  // as stored in the metadata
+	skipped      [2]request.SkippedOffsets // likewise
+	hasOldNode   bool
 	refusesNotes bool
 }
 
@@ -208,12 +210,26 @@ func (w *world) sourceLeader(_ string, id cluster.TopicPartition) (*request.Sour
 	return w.served[id.Partition], 0
 }
 
+func (w *world) skippedOffsets(id cluster.TopicPartition) (request.SkippedOffsets, bool) {
+	defer w.lock()()
+	return w.skipped[id.Partition], !w.hasOldNode
+}
+
 func (w *world) submit(_ context.Context, req request.Request) error {
 	defer w.lock()()
 	switch req := req.(type) {
 	case request.StopMirrorTopic:
 		w.stopped = req.Reason
 		w.assign(0)
+	case request.NoteSkippedOffsets:
+		if w.refusesNotes {
+			return request.ErrNotController
+		}
+		stored := &w.skipped[req.Partition.Partition]
+		*stored = stored.With(req.Add...)
+		if req.WithdrawFrom != cluster.NoOffset {
+			*stored = stored.Below(req.WithdrawFrom)
+		}
 	case request.NoteSourceLeaders:
 		if w.refusesNotes {
 			return request.ErrInvalidRequest
@@ -359,6 +375,8 @@ func (l memoryLog) LogEndOffset() cluster.Offset        { defer l.w.lock()(); re
 func (l memoryLog) LocalLogStartOffset() cluster.Offset { return l.LogStartOffset() }
 func (l memoryLog) HighWatermark() cluster.Offset       { return l.LogEndOffset() }
 func (l memoryLog) LogStartConfirmed() bool             { return true }
+
+func (l memoryLog) Leading() (cluster.LeaderEpoch, bool) { return 0, true }
 
 func (l memoryLog) Err() error {
 	defer l.w.lock()()

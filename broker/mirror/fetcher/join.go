@@ -103,8 +103,14 @@ func (c *copier) join(failedAt time.Time) error {
 	if a.logStart > c.log.LogEndOffset() {
 		return c.restartLog(a.logStart)
 	}
+	if err := c.withdrawSkipped(); err != nil {
+		return err
+	}
 	if c.fullComparisonAt > a.highWatermark { // the source may never reach that offset again
 		c.setFullComparisonAt(max(a.highWatermark, c.log.LogEndOffset()))
+	}
+	if a.highWatermark == 0 {
+		c.noteEmptySource()
 	}
 	c.observe(a.logStart, a.highWatermark, asked)
 	c.followLogStart()
@@ -154,17 +160,15 @@ func (c *copier) restartLog(start cluster.Offset) error {
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, localTimeout)
 	defer cancel()
-	begun := c.log.LogEndOffset() > 0 || !c.syncedAt().IsZero() || c.sourceEnd > 0
-	skipped, err := c.log.FollowLogStart(ctx, start)
+	begun := c.log.LogEndOffset() > 0 || !c.syncedAt().IsZero() || c.sourceEnd > 0 || c.served != nil
+	if begun {
+		err = c.skipTo(ctx, start)
+	} else { // what the source deleted before the copy began was not missed
+		_, err = c.log.FollowLogStart(ctx, start)
+	}
 	if err != nil {
 		return err
 	}
 	c.last = nil
-	if begun { // what the source deleted before the copy began was not missed
-		c.m.logger.Warn("the source of a mirror deleted records before they were copied", "topic", c.topic, "partition", c.id.Partition, "offsets", skipped)
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		c.skipped += skipped
-	}
 	return errRejoin
 }

@@ -23,6 +23,7 @@ type leaderLog interface {
 	ReadBatches(ctx context.Context, from cluster.Offset, maxBytes int) ([]byte, error)
 	OpenTxns() []producerstate.OpenTxn
 
+	Leading() (cluster.LeaderEpoch, bool)
 	LogStartOffset() cluster.Offset
 	LocalLogStartOffset() cluster.Offset
 	HighWatermark() cluster.Offset

@@ -130,8 +130,11 @@ func printReasons(w io.Writer, topics []mirror.TopicStatus) {
 	var reasons []string
 	topicsOf := map[string][]string{}
 	for _, t := range topics {
+		if t.State == mirror.TopicDetached {
+			t.Reason = "" // it is about the mirror, not the topic
+		}
 		for _, reason := range []string{t.Reason, ops.SkippedText(t)} {
-			if reason != "" && topicsOf[reason] == nil && t.State != mirror.TopicDetached {
+			if reason != "" && topicsOf[reason] == nil {
 				reasons = append(reasons, reason)
 			}
 			topicsOf[reason] = append(topicsOf[reason], t.Name)

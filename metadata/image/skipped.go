@@ -1,0 +1,50 @@
+package image
+
+import (
+	"encoding/json"
+	"strconv"
+
+	"strandline/internal/cluster"
+	"strandline/metadata/command"
+	"strandline/metadata/request"
+)
+
+// skippedOffsetsPseudoBroker maps TOPIC-ID/PARTITION to a request.SkippedOffsets, as JSON. The key names no mirror,
+// because a topic outlives its mirror.
+const skippedOffsetsPseudoBroker cluster.BrokerID = -35
+
+// SkippedOffsetsUnsupportedReason says why a mirror's skipped offsets cannot be stored yet, or "".
+func (i *Image) SkippedOffsetsUnsupportedReason() string {
+	return i.UpkeepUnsupportedReason("A record of skipped offsets")
+}
+
+// SkippedOffsets returns the offsets of a mirror partition that its source deleted before they were copied.
+func (i *Image) SkippedOffsets(tp cluster.TopicPartition) (skipped request.SkippedOffsets) {
+	if text, ok := i.configs[skippedOffsetsPseudoBroker][skippedOffsetsKey(tp)]; ok {
+		_ = json.Unmarshal([]byte(text), &skipped) // only SkippedOffsetsRecords writes it
+	}
+	return skipped
+}
+
+// SkippedOffsetsRecords returns the records that set SkippedOffsets.
+func SkippedOffsetsRecords(tp cluster.TopicPartition, skipped request.SkippedOffsets) []command.Record {
+	text, _ := json.Marshal(skipped) // the type always encodes
+	change := command.ConfigChange{Key: skippedOffsetsKey(tp), Value: string(text)}
+	return pseudoBrokerConfigRecords(skippedOffsetsPseudoBroker, []command.ConfigChange{change})
+}
+
+// SkippedOffsetsDeletionRecords returns the records that delete a topic's SkippedOffsets, if it has any.
+func (i *Image) SkippedOffsetsDeletionRecords(t *Topic) []command.Record {
+	var changes []command.ConfigChange
+	for p := range t.Partitions {
+		key := skippedOffsetsKey(cluster.TopicPartition{Topic: t.ID, Partition: int32(p)})
+		if _, stored := i.configs[skippedOffsetsPseudoBroker][key]; stored {
+			changes = append(changes, command.ConfigChange{Key: key, Delete: true})
+		}
+	}
+	return pseudoBrokerConfigRecords(skippedOffsetsPseudoBroker, changes)
+}
+
+func skippedOffsetsKey(tp cluster.TopicPartition) string {
+	return cluster.UUID(tp.Topic).String() + "/" + strconv.Itoa(int(tp.Partition))
+}
