@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"strandline/admin/client"
@@ -103,7 +104,7 @@ func newPlan(r Request, t *recovery.PastTopic, now present, ownStore bool) *Plan
 		content:  content{oldestMs: math.MaxInt64},
 	}
 	var deleted, later, missing int64
-	var startMoved, rewritten bool
+	var startMoved, rewritten, storeLags bool
 	for n, part := range t.Partitions {
 		logStart := max(part.LogStart, now.starts[int32(n)])
 		if now.deleted {
@@ -115,6 +116,7 @@ func newPlan(r Request, t *recovery.PastTopic, now present, ownStore bool) *Plan
 		missing += out.Missing.count()
 		startMoved = startMoved || logStart > 0
 		rewritten = rewritten || part.Floor > 0
+		storeLags = storeLags || logStart > max(part.LogStart, part.UploadedEnd)
 	}
 	if later > 0 {
 		p.warn("--until now adds %s from later uploads", output.Pluralize(later, "deleted offset"))
@@ -124,6 +126,9 @@ func newPlan(r Request, t *recovery.PastTopic, now present, ownStore bool) *Plan
 	} else if missing > 0 {
 		p.warn("%s cannot return: deleted before the upload, or no longer in the store",
 			output.Pluralize(missing, "offset"))
+	}
+	if storeLags {
+		p.warn("the store has not recorded the latest deletion yet; more may return after `strandline tier flush`")
 	}
 	if t.Deleted || now.deleted {
 		p.warn("the topic was deleted, and records that it had not uploaded cannot return; " +
@@ -171,7 +176,10 @@ func (p *Plan) warn(format string, args ...any) {
 
 // Refusal returns why the plan must not be carried out, or nil.
 func (p *Plan) Refusal() error {
+	hasLater := slices.ContainsFunc(p.Partitions, func(part PlanPartition) bool { return len(part.Later) > 0 })
 	switch {
+	case p.Bytes == 0 && hasLater:
+		return fmt.Errorf("%w: the deleted records are in later uploads; add --until now", ErrNothingToRestore)
 	case p.Bytes == 0:
 		return fmt.Errorf("%w: the store has no records of %s as of %s. "+
 			"It keeps earlier states only for remote.recovery.window.ms",

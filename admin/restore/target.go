@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"strandline/admin/client"
 	"strandline/admin/output"
 	"strandline/admin/topic"
 	"strandline/internal/cluster"
@@ -25,6 +26,15 @@ type Target struct {
 
 // CheckTarget refuses a target that has had records (U3), has unfit settings or cannot be created. It changes nothing.
 func (s *Source) CheckTarget(ctx context.Context, p *Plan) (*Target, error) {
+	t, err := s.checkTarget(ctx, p)
+	if errors.Is(err, kerr.TopicAuthorizationFailed) {
+		return nil, client.KafkaErrorf(kerr.TopicAuthorizationFailed,
+			"the restore needs Create and Write on topic %s, or DescribeConfigs and Write if it exists", p.Target)
+	}
+	return t, err
+}
+
+func (s *Source) checkTarget(ctx context.Context, p *Plan) (*Target, error) {
 	if cluster.IsCoordinatorTopic(p.Target) || p.Target == cluster.SchemasTopic {
 		return nil, fmt.Errorf("%s is an internal topic; give --to another name", p.Target)
 	}

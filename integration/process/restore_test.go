@@ -166,6 +166,23 @@ func TestRestoreUntilNowUndoesAMistakeThatWasFoundLate(t *testing.T) {
 	require.Equal(t, want[10:40], s.contents("some"))
 }
 
+func TestRestoreNamesTheFlagAndTheRightsThatItNeeds(t *testing.T) {
+	t.Parallel()
+	s := startWithWindow(t, map[string]string{
+		"authorizer.class.name":          "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+		"allow.everyone.if.no.acl.found": "true",
+	})
+	s.line(0, "topic create orders")
+	s.feed("orders", 1, 0, 10)
+	restore := "topic restore orders --to back --execute --as-of " + justNow(t)
+	s.line(0, "topic trim orders --before end --execute")
+	require.Contains(t, s.line(1, "%s", restore), "add --until now")
+	s.line(0, "acl grant --principal * --operation Create --topic back")
+	require.Contains(t, s.line(1, "%s --until now", restore), "needs Create and Write on topic back")
+	s.line(0, "acl grant --principal * --operation Write --topic back")
+	require.Contains(t, s.line(0, "%s --until now", restore), "restored 10 records")
+}
+
 func TestRestoreOfACompactedTopicThatWasDeletedAndCreatedAgain(t *testing.T) {
 	t.Parallel()
 	s := startWithWindow(t, nil)

@@ -48,7 +48,7 @@ func withReadersRemedy(err error) error {
 	case errors.Is(failure.Class, ErrNoBucket):
 		corrected.Remedy = "correct remote.attach.url"
 	case errors.Is(failure.Class, ErrAccess) && failure.Remedy != "":
-		corrected.Remedy += "; but a store under remote.attach.url needs only the rights to get and list"
+		corrected.Remedy += "; but reading the store needs only the rights to get and list"
 	default:
 		return err
 	}

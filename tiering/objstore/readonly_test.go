@@ -31,7 +31,7 @@ func (s refusingStore) List(context.Context, string, string) iter.Seq2[objstore.
 
 func TestAReaderIsNotAdvisedToGetTheRightsToWrite(t *testing.T) {
 	for class, want := range map[error]string{
-		objstore.ErrAccess:    "the driver's; but a store under remote.attach.url needs only the rights to get and list",
+		objstore.ErrAccess:    "the driver's; but reading the store needs only the rights to get and list",
 		objstore.ErrNoBucket:  "correct remote.attach.url",
 		objstore.ErrThrottled: "the driver's",
 	} {

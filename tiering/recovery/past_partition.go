@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"strandline/metadata/request"
 	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
+	"strandline/tiering/segmentobject"
 )
 
 // OffsetRange holds the offsets from From up to, and not including, To.
@@ -129,6 +131,13 @@ func (h *history) addUploads(ctx context.Context, p *PastPartition, m *manifest.
 		p.Losses = append(p.Losses, fmt.Errorf("the manifest of %s: %w", timeText(m.CreatedMs), h.asLoss(err)))
 		return
 	}
+	// Without an earlier state to continue, the objects before m may have been deleted before the chosen time.
+	continues := p.end > 0 || m.Version == manifest.Version{Sequence: 1}
+	if continues && p.end < v.Start && !m.Compacted() {
+		for _, s := range h.expiredUploads(ctx, m.Partition, p.end, v) {
+			p.add(&View{End: s.End, Segments: segmentList{s}})
+		}
+	}
 	var added segmentList
 	for _, s := range v.Segments {
 		if s.End <= p.end || h.failure != nil {
@@ -144,4 +153,34 @@ func (h *history) addUploads(ctx context.Context, p *PastPartition, m *manifest.
 		p.CompactedLater = true
 	}
 	p.add(&View{Start: v.Start, End: v.End, Segments: added})
+}
+
+// expiredUploads returns, in order, the intact uploads that begin between an offset and the start of v. They expired
+// before a manifest could list them. Of several with one base offset, the newest counts, as in a recovery.
+func (h *history) expiredUploads(
+	ctx context.Context, tp cluster.TopicPartition, from cluster.Offset, v *View,
+) (found segmentList) {
+	for key, size := range h.sizes.All() {
+		if base, isSegment := manifest.SegmentBase(key); !isSegment || base < from || base >= v.Start {
+			continue
+		}
+		x, err := segmentobject.OpenIndex(ctx, h.w.Store, key, size)
+		if err == nil {
+			err = checkIndex(h.w.Layout, tp, key, x)
+		}
+		if isDamage(err) || errors.Is(err, objstore.ErrArchived) {
+			continue
+		} else if err != nil {
+			h.failure = err
+			return nil
+		}
+		f := x.Footer()
+		if !f.Rewritten && !f.Imported && f.End <= v.End && key == h.w.Layout.SegmentKey(tp, f.Base, f.Segment) {
+			found = append(found, newCandidate(segmentOfIndex(h.w.Layout, key, x), f.Created.UnixMilli()))
+		}
+	}
+	slices.SortFunc(found, func(a, b *candidateSegment) int {
+		return cmp.Or(cmp.Compare(a.Base, b.Base), cmp.Compare(b.rank, a.rank))
+	})
+	return slices.CompactFunc(found, func(a, b *candidateSegment) bool { return a.Base == b.Base })
 }

@@ -48,6 +48,21 @@ func TestAPastTopicPassesGapsAndNamesLostObjects(t *testing.T) {
 	require.Empty(t, s.past(100, 0).Losses, "the object is not wanted")
 }
 
+func TestAPastTopicAddsUploadsThatNoManifestListed(t *testing.T) {
+	s := newSourceStore(t)
+	s.upload("t", 0) // deleted before every manifest
+	s.write(s.manifestOf(2, 100, s.upload("t", 1)))
+	s.upload("t", 2)
+	s.upload("t", 2)
+	s.segment(3, 4) // damaged
+	s.upload("t", 4)
+	s.write(s.manifestOf(3, 200, s.upload("t", 5)))
+	require.Equal(t, []OffsetRange{{2, 3}, {4, 6}}, s.past(100, 199).Later)
+	for _, asOfMs := range []int64{50, 100} {
+		require.Equal(t, []OffsetRange{{1, 3}, {4, 6}}, s.past(asOfMs, 200).Ranges())
+	}
+}
+
 func TestAHistoryHasEveryMoveOfTheLogStart(t *testing.T) {
 	s := newSourceStore(t)
 	s.withRetention()

@@ -103,8 +103,8 @@ func (p *loadedPartition) collectReplaced(
 			return err
 		}
 		if f := x.Footer(); key == w.Layout.SegmentKey(p.tp, f.Base, f.Segment) && replaces(rewrite.Footer(), epochs, f) {
-			span := request.SegmentSpan{ID: f.Segment, Base: f.Base, End: f.End, LeaderEpoch: f.LeaderEpoch, Location: w.Layout.Location, Key: key}
-			p.replaced, p.staying = append(p.replaced, request.RestoredSegment{SegmentSpan: span, Object: x.Summary()}), p.staying-1
+			p.replaced = append(p.replaced, segmentOfIndex(w.Layout, key, x))
+			p.staying--
 		}
 	}
 	return nil

@@ -91,6 +91,22 @@ func segmentToRestore(l manifest.Layout, seg manifest.Segment) request.RestoredS
 	}
 }
 
+// segmentOfIndex describes an object that no manifest lists.
+func segmentOfIndex(l manifest.Layout, key string, x *segmentobject.Index) request.RestoredSegment {
+	f := x.Footer()
+	return request.RestoredSegment{
+		SegmentSpan: request.SegmentSpan{
+			ID:          f.Segment,
+			Base:        f.Base,
+			End:         f.End,
+			LeaderEpoch: f.LeaderEpoch,
+			Location:    l.Location,
+			Key:         key,
+		},
+		Object: x.Summary(),
+	}
+}
+
 // manifestKeys returns the keys of the listed manifests, the oldest first.
 func (s *storedPartition) manifestKeys(l manifest.Layout) (keys []string) {
 	prefix := l.ManifestPrefix(s.tp)
@@ -137,8 +153,7 @@ func (s *storedPartition) readFooters(ctx context.Context, w manifest.Writer, kn
 		case f.Rewritten || f.Imported: // such an object becomes live only through a manifest (V7)
 			s.unusableEnd = max(s.unusableEnd, f.End)
 		case key == w.Layout.SegmentKey(cluster.TopicPartition{Topic: f.Topic, Partition: f.Partition}, f.Base, f.Segment):
-			span := request.SegmentSpan{ID: f.Segment, Base: f.Base, End: f.End, LeaderEpoch: f.LeaderEpoch, Location: w.Layout.Location, Key: key}
-			s.found.put(request.RestoredSegment{SegmentSpan: span, Object: x.Summary()}, f.Created.UnixMilli())
+			s.found.put(segmentOfIndex(w.Layout, key, x), f.Created.UnixMilli())
 		}
 	}
 	return nil
