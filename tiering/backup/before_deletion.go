@@ -52,11 +52,36 @@ func (f *Flusher) SaveBeforeDeletion(ctx context.Context, topics []request.Topic
 			items = append(items, FlushItem{Partition: cluster.TopicPartition{Topic: t.ID, Partition: int32(i)}})
 		}
 	}
-	unsaved := f.awaitUploads(ctx, img, items)
-	if len(unsaved) == 0 { // producers may have written during the wait
-		unsaved = f.awaitUploads(ctx, img, items)
+	upload := func(ctx context.Context, items []FlushItem) []FlushItem { return f.awaitUploads(ctx, img, items) }
+	return f.reportUnsaved(img, uploadTwice(ctx, items, upload), FlushItem.lostWithTopicText)
+}
+
+// uploadTwice uploads partitions, and then what producers have written to them meanwhile. It returns those that are
+// not done, and those that are done but still growing. ctx must have a deadline.
+func uploadTwice(ctx context.Context, items []FlushItem, upload flushStep) (unsaved []FlushItem) {
+	deadline, _ := ctx.Deadline()
+	first, cancel := context.WithTimeout(ctx, time.Until(deadline)*4/5) // a slow partition leaves time for the others
+	defer cancel()
+	var again []FlushItem
+	ends := map[cluster.TopicPartition]cluster.Offset{}
+	for _, it := range upload(first, items) {
+		if it.Done || it.Why == "" {
+			again = append(again, FlushItem{Partition: it.Partition})
+			ends[it.Partition] = it.End
+		} else {
+			unsaved = append(unsaved, it)
+		}
 	}
-	return f.reportUnsaved(img, unsaved)
+	for _, it := range upload(ctx, again) {
+		if it.Done && it.End <= ends[it.Partition] {
+			continue
+		}
+		if it.Done {
+			it.Why = "producers may still be writing"
+		}
+		unsaved = append(unsaved, it)
+	}
+	return unsaved
 }
 
 // SaveBeforeTrim is SaveBeforeDeletion for the records below the new log start offsets of some of t's partitions.
@@ -74,7 +99,8 @@ func (f *Flusher) SaveBeforeTrim(ctx context.Context, t *image.Topic, starts map
 		}
 	}
 	img := f.Writer.cfg.Image()
-	return f.reportUnsaved(img, f.awaitUploads(ctx, img, items))[t.ID]
+	unsaved := slices.DeleteFunc(f.awaitUploads(ctx, img, items), func(it FlushItem) bool { return it.Done })
+	return f.reportUnsaved(img, unsaved, FlushItem.unsavedText)[t.ID]
 }
 
 func (f *Flusher) hasRecoveryWindow() bool {
@@ -94,7 +120,7 @@ func withDeletionDeadline(ctx context.Context) (context.Context, context.CancelF
 	return context.WithTimeout(ctx, wait)
 }
 
-// awaitUploads flushes partitions until ctx ends, and returns those that are not done.
+// awaitUploads flushes partitions until ctx ends, and returns how far each has come.
 func (f *Flusher) awaitUploads(ctx context.Context, img *image.Image, items []FlushItem) []FlushItem {
 	shares := map[cluster.BrokerID][]FlushItem{}
 	for _, it := range items {
@@ -125,7 +151,7 @@ type flushStep func(context.Context, []FlushItem) []FlushItem
 
 // awaitShares advances each leader's items on their own, so that a silent leader holds up no other. It returns the
 // unfinished items when ctx ends, even if a step hangs.
-func awaitShares(ctx context.Context, shares map[cluster.BrokerID][]FlushItem, step flushStep) (unsaved []FlushItem) {
+func awaitShares(ctx context.Context, shares map[cluster.BrokerID][]FlushItem, step flushStep) (after []FlushItem) {
 	var all []*leaderShare
 	for _, items := range shares {
 		share := &leaderShare{open: items, ended: make(chan struct{})}
@@ -137,40 +163,51 @@ func awaitShares(ctx context.Context, shares map[cluster.BrokerID][]FlushItem, s
 		case <-share.ended:
 		case <-ctx.Done():
 		}
-		unsaved = append(unsaved, share.unfinished()...)
+		after = append(after, share.items()...)
 	}
-	slices.SortFunc(unsaved, func(a, b FlushItem) int {
-		return cmp.Compare(a.Partition.Partition, b.Partition.Partition)
-	})
-	return unsaved
+	return after
 }
 
 // leaderShare is the partitions that one broker led when the wait began.
 type leaderShare struct {
 	ended chan struct{}
 
-	mu   sync.Mutex
-	open []FlushItem
+	mu         sync.Mutex
+	open, done []FlushItem // only run changes them
 }
 
-func (s *leaderShare) unfinished() []FlushItem {
+func (s *leaderShare) items() []FlushItem {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.open
+	return slices.Concat(s.open, s.done)
+}
+
+func (s *leaderShare) record(stepped []FlushItem) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.open = nil
+	for _, it := range stepped {
+		if it.Done {
+			s.done = append(s.done, it)
+		} else {
+			s.open = append(s.open, it)
+		}
+	}
 }
 
 func (s *leaderShare) run(ctx context.Context, step flushStep) {
 	defer close(s.ended)
 	lastAdvancing := time.Now()
 	for round := 0; ; round++ {
-		open := slices.DeleteFunc(step(ctx, s.unfinished()), func(it FlushItem) bool { return it.Done })
-		s.mu.Lock()
-		s.open = open
-		s.mu.Unlock()
-		if slices.ContainsFunc(open, func(it FlushItem) bool { return it.Why == "" }) {
+		stepped := step(ctx, s.open)
+		if ctx.Err() != nil { // a step that the deadline cut short would blame a healthy leader
+			return
+		}
+		s.record(stepped)
+		if slices.ContainsFunc(s.open, func(it FlushItem) bool { return it.Why == "" }) {
 			lastAdvancing = time.Now()
 		}
-		if len(open) == 0 || time.Since(lastAdvancing) >= deletionWaitOnFailure {
+		if len(s.open) == 0 || time.Since(lastAdvancing) >= deletionWaitOnFailure {
 			return
 		}
 		if !chans.Sleep(ctx, backoff.Pause(round, deletionPollMin, deletionPollMax)) {
@@ -181,17 +218,22 @@ func (s *leaderShare) run(ctx context.Context, step flushStep) {
 
 // reportUnsaved logs each unsaved partition, and sums them up by topic. The summaries leave out the causes, because
 // the store's errors are not for every client that may delete.
-func (f *Flusher) reportUnsaved(img *image.Image, unsaved []FlushItem) map[cluster.TopicID]string {
+func (f *Flusher) reportUnsaved(
+	img *image.Image, unsaved []FlushItem, text func(it FlushItem, uploaded cluster.Offset) string,
+) map[cluster.TopicID]string {
+	slices.SortFunc(unsaved, func(a, b FlushItem) int {
+		return cmp.Compare(a.Partition.Partition, b.Partition.Partition)
+	})
 	losses := map[cluster.TopicID][]string{}
 	for _, it := range unsaved {
 		where, _ := it.locate(img, "")
 		sum, _ := f.Writer.cfg.Catalog.Summary(it.Partition)
-		records := it.unsavedText(max(sum.RemoteEnd, sum.LogStart))
+		records := text(it, max(sum.RemoteEnd, sum.LogStart))
 		f.Writer.cfg.Logger.Warn("a deletion waits no longer; records that are not uploaded cannot return",
 			"topic", where.Topic, "partition", where.Partition, "records", records,
 			"reason", cmp.Or(it.Why, "the upload did not finish in time"))
 		id := it.Partition.Topic
-		losses[id] = append(losses[id], fmt.Sprintf("%s of partition %d", records, where.Partition))
+		losses[id] = append(losses[id], fmt.Sprintf("%s in partition %d", records, where.Partition))
 	}
 	summaries := map[cluster.TopicID]string{}
 	for id, list := range losses {
@@ -212,4 +254,15 @@ func (it FlushItem) unsavedText(uploaded cluster.Offset) string {
 		return fmt.Sprintf("offsets %d to %d", uploaded, it.End-1)
 	}
 	return fmt.Sprintf("perhaps some offsets below %d", it.End) // a manifest is missing, or an object is bad
+}
+
+// lostWithTopicText is unsavedText for the deletion of a topic, which also takes the records after the item's end.
+func (it FlushItem) lostWithTopicText(uploaded cluster.Offset) string {
+	switch {
+	case it.Done:
+		return fmt.Sprintf("any offsets from %d on", it.End)
+	case it.Sealed:
+		return it.unsavedText(uploaded) + " and any later ones"
+	}
+	return it.unsavedText(uploaded)
 }

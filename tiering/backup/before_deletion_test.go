@@ -45,8 +45,8 @@ func TestADeletionWaitsOnlyBriefly(t *testing.T) {
 				defer cancel()
 				began := time.Now()
 				healthy := FlushItem{Partition: cluster.TopicPartition{Partition: 1}, Bytes: 3}
-				unsaved := awaitShares(ctx, map[cluster.BrokerID][]FlushItem{1: {{}}, 2: {healthy}}, step)
-				require.Equal(t, []FlushItem{{Why: c.why}}, unsaved)
+				after := awaitShares(ctx, map[cluster.BrokerID][]FlushItem{1: {{}}, 2: {healthy}}, step)
+				require.ElementsMatch(t, []FlushItem{{Why: c.why}, {Partition: healthy.Partition, Done: true}}, after)
 				require.WithinDuration(t, began.Add(c.wait), time.Now(), deletionPollMax)
 			})
 		})
@@ -57,4 +57,37 @@ func TestUnsavedRecordsAreNamed(t *testing.T) {
 	require.Equal(t, "any offsets from 4 on", FlushItem{}.unsavedText(4))
 	require.Equal(t, "offsets 4 to 4", FlushItem{Sealed: true, End: 5}.unsavedText(4))
 	require.Equal(t, "perhaps some offsets below 5", FlushItem{Sealed: true, End: 5}.unsavedText(5))
+}
+
+func TestRecordsThatArriveDuringTheWaitAreUploadedOrNamed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const stuck, idle, growing = 0, 1, 2
+		ends := []cluster.Offset{stuck: 5, idle: 5, growing: 5}
+		upload := func(ctx context.Context, items []FlushItem) (after []FlushItem) {
+			require.NoError(t, ctx.Err())
+			for _, it := range items {
+				it.Sealed = true
+				it.End = ends[it.Partition.Partition]
+				it.Done = it.Partition.Partition != stuck
+				if !it.Done {
+					<-ctx.Done()
+				}
+				after = append(after, it)
+			}
+			ends[growing] += 10
+			return after
+		}
+		var items []FlushItem
+		for n := range int32(len(ends)) {
+			items = append(items, FlushItem{Partition: cluster.TopicPartition{Partition: n}})
+		}
+		ctx, cancel := withDeletionDeadline(t.Context())
+		defer cancel()
+		named := map[int32]string{}
+		for _, it := range uploadTwice(ctx, items, upload) {
+			named[it.Partition.Partition] = it.lostWithTopicText(0)
+		}
+		want := map[int32]string{stuck: "offsets 0 to 4 and any later ones", growing: "any offsets from 15 on"}
+		require.Equal(t, want, named)
+	})
 }
