@@ -5,6 +5,7 @@ package deploy
 import (
 	"encoding/json"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -60,8 +61,42 @@ func TestShippedFilesLeaveTheTierAlone(t *testing.T) {
 		for _, file := range files {
 			text, err := os.ReadFile(file)
 			require.NoError(t, err)
-			require.NotRegexp(t, `(?i)remote[._](store[._]url|storage|recovery)`, comment.ReplaceAllString(string(text), ""), file)
+			active := comment.ReplaceAllString(string(text), "")
+			require.NotRegexp(t, `(?i)remote[._]stor(e[._]url|age)`, active, file)
+			if !strings.HasSuffix(file, "packages/server.properties") { // see the next test
+				require.NotRegexp(t, `(?i)remote[._]recovery`, active, file)
+			}
 		}
+	}
+}
+
+func TestOnlyANewInstallationOfThePackageGetsAWindow(t *testing.T) {
+	t.Parallel()
+	sample := repoText(t, "terraform/packages/server.properties")
+	for before, want := range map[string]bool{
+		"":                            true,
+		sample:                        true,
+		"node.id=1\n":                 false,
+		"#" + recoveryWindow + "=1\n": false,
+	} {
+		dir := t.TempDir()
+		config := filepath.Join(dir, "server.properties")
+		relocate := strings.NewReplacer("/etc/strandline", dir, "/var/lib/strandline", dir, "/run/systemd", dir)
+		run := func(name string) {
+			script := "getent() { :; }\n" + relocate.Replace(repoText(t, "terraform/packages/"+name))
+			out, err := exec.CommandContext(t.Context(), "sh", "-c", script).CombinedOutput()
+			require.NoError(t, err, "%s", out)
+		}
+		if before != "" {
+			require.NoError(t, os.WriteFile(config, []byte(before), 0o600))
+		}
+		run("preinstall.sh")
+		require.NoError(t, os.WriteFile(config, []byte(sample), 0o600))
+		run("postinstall.sh")
+		after, err := os.ReadFile(config)
+		require.NoError(t, err)
+		require.Equal(t, want, strings.Contains(string(after), "\n"+recoveryWindow+"=86400000\n"), before)
+		require.NoFileExists(t, config+".no-window")
 	}
 }
 
