@@ -176,6 +176,8 @@ func caveatOf(change kadm.AlterConfig) string {
 		return k.Name + " changes only in the server's configuration"
 	case k.NextStart:
 		return k.Name + " changes when a broker restarts"
+	case k.Name == config.RecoveryWindowKey && change.Op != kadm.SetConfig:
+		return "each node's own window applies again, by default 0; a shorter one erases earlier deletions for good"
 	case change.Op != kadm.SetConfig:
 	case k.Effect != config.Effective:
 		return k.Name + " has no effect: " + k.Reason
