@@ -157,7 +157,8 @@ func TestCommandLine(t *testing.T) {
 	})
 	t.Run("compacted topics", func(t *testing.T) {
 		s := shell{server, t}
-		s.does("", "topic", "create", "settings", "--config", "cleanup.policy=compact")
+		// With this broker's log.roll.ms, compaction could remove a=1 between two reads.
+		s.does("", "topic", "create", "settings", "--config", "cleanup.policy=compact", "--config", "segment.ms=3600000")
 		s.fails(1, "plain\n", []string{"produce", "settings"}, "INVALID_RECORD", "compacted", "--key-separator")
 		_, errOut, code := s.CLI("a=1\nb=\na=NULL\n", "produce", "settings", "--key-separator", "=", "--null-marker", "NULL")
 		require.Zero(t, code, errOut)
