@@ -86,6 +86,7 @@ func TestADeletionNamesWhatItCouldNotUpload(t *testing.T) {
 	store[windowKey] = "3600000"
 	s := startSite(t, 1, store)
 	s.createUnuploaded("t", "remote.log.copy.disable=true", "local.retention.bytes=-2")
-	require.Contains(t, s.notes("topic", "delete", "t"), "cannot return: offsets 0 to 1 and any later ones in partition 0")
+	require.Contains(t, s.notes("topic", "delete", "t"),
+		"cannot return: offsets 0 to 1 and any later ones in partition 0")
 	require.Regexp(t, "cannot return.*offsets 0 to 1.*remote.log.copy.disable", s.Node(1).Log())
 }
