@@ -15,11 +15,13 @@ const (
 	cloudDoubtPeriod = 15 * time.Minute
 	// loopbackDoubtPeriod is shorter, because localhost may well be another store on each machine.
 	loopbackDoubtPeriod = 30 * time.Second
+	// doubtPauseMax is the longest pause between proofs while requests wait for the verdict.
+	doubtPauseMax = 10 * time.Second
 )
 
 // errInDoubt is the answer while a failed proof is repeated (S9).
 var errInDoubt = fmt.Errorf("%w: they name the same bucket, but one does not find what another writes. "+
-	"They repeat the test, so try again", ErrSharingUnproved)
+	"They repeat the test, so try again. If this lasts, check remote.store.endpoint", ErrSharingUnproved)
 
 // doubtPeriod returns how long proofs must keep failing before two stores count as different.
 func doubtPeriod(here, there objstore.Location) time.Duration {
@@ -39,18 +41,27 @@ func isLoopback(endpoint string) bool {
 
 // doubt describes a series of failed proofs. The zero value leaves no doubt about a verdict.
 type doubt struct {
-	since  time.Time
-	period time.Duration
+	since, latest time.Time // of the first and the latest failed proof
+	period        time.Duration
 }
 
-func (d doubt) lasts() bool { return time.Since(d.since) < d.period }
+// lasts reports whether the verdict is still open. It takes a proof that fails after the period, because the store may
+// have settled since the one before. If no proof can be made, as with a broker that is down, a second period ends it.
+func (d doubt) lasts() bool {
+	return d.latest.Sub(d.since) < d.period && time.Since(d.since) < 2*d.period
+}
 
 // recheckPause returns when differing stores are compared again. The pause grows with the age of a doubt.
 func (d doubt) recheckPause() time.Duration {
 	if d.period == 0 {
 		return differentStoreRecheckInterval
 	}
-	return min(max(time.Since(d.since)/4, compareBackoffMin), differentStoreRecheckInterval)
+	age := time.Since(d.since)
+	pause := min(max(age/4, compareBackoffMin), differentStoreRecheckInterval)
+	if d.lasts() {
+		return min(pause, doubtPauseMax, d.period-age)
+	}
+	return pause
 }
 
 // recordProof notes whether a broker has found the test object, and returns the doubt that remains.
@@ -60,8 +71,13 @@ func (c *Checker) recordProof(node cluster.BrokerID, there objstore.Location, se
 	defer c.mu.Unlock()
 	if seen || period == 0 {
 		delete(c.doubts, node)
-	} else if _, known := c.doubts[node]; !known {
-		c.doubts[node] = doubt{since: time.Now(), period: period}
+		return doubt{}
 	}
-	return c.doubts[node]
+	d, known := c.doubts[node]
+	if !known {
+		d = doubt{since: time.Now(), period: period}
+	}
+	d.latest = time.Now()
+	c.doubts[node] = d
+	return d
 }

@@ -71,6 +71,17 @@ func TestAPassingDoubtIsNoVerdict(t *testing.T) {
 	})
 }
 
+func TestABucketThatSettlesLateNeverDiffers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		settled := time.Now().Add(15*time.Minute - time.Second)
+		store := youngBucket{Store: mem.New(), reads: settled, lists: settled}
+		b := newBrokers(t, location.CheckerConfig{InUse: no}, store, store)[0]
+		b.start()
+		time.Sleep(15 * time.Minute)
+		require.NoError(t, b.MayTier(t.Context()))
+	})
+}
+
 func TestPrivateBucketsOfOneNameStillDiffer(t *testing.T) {
 	for endpoint, wait := range map[string]time.Duration{"localhost:9000": 30 * time.Second, "other:9000": 0} {
 		synctest.Test(t, func(t *testing.T) {

@@ -21,7 +21,9 @@ func (g *Gate) RestrictTiering(ctx context.Context, req request.Request) (reques
 	}
 	switch req := req.(type) {
 	case request.CreateTopics:
-		why, err := g.tieringUnavailableReason(ctx, slices.ContainsFunc(req.Topics, g.wantsTier) || slices.ContainsFunc(req.Topics, g.wantsBucketWritePath))
+		wanted := slices.ContainsFunc(req.Topics, g.wantsTier) ||
+			slices.ContainsFunc(req.Topics, g.wantsBucketWritePath)
+		why, err := g.awaitTieringVerdict(ctx, wanted)
 		req.Topics = slices.Clone(req.Topics)
 		for i := range req.Topics {
 			req.Topics[i].NoTier = why
@@ -64,6 +66,17 @@ func (g *Gate) wantsBucketWritePath(t request.NewTopic) bool {
 }
 
 func isBucketWritePath(value string) bool { return strings.TrimSpace(value) == config.WritePathBucket }
+
+// awaitTieringVerdict is tieringUnavailableReason, but waits out a doubt until ctx ends. A creation carries its
+// client's timeout, so that client gets the cause in time. One that retries would end with a timeout of its own.
+func (g *Gate) awaitTieringVerdict(ctx context.Context, wanted bool) (string, error) {
+	for {
+		why, err := g.tieringUnavailableReason(ctx, wanted)
+		if err == nil || ctx.Err() != nil {
+			return why, err
+		}
+	}
+}
 
 // tieringUnavailableReason returns why topics cannot become tiered, or "" if they can. It waits for the comparison of the
 // brokers' stores only if wanted is set.

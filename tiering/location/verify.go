@@ -20,9 +20,12 @@ type RefusedError struct{ error }
 
 func (e *RefusedError) Unwrap() error { return e.error }
 
-// ownerReadTimeout bounds how long a start waits for the owner object of a store whose
-// address has changed.
-const ownerReadTimeout = 5 * time.Second
+const (
+	// ownerReadTimeout bounds the wait for a store's owner object, where the node can go on without it.
+	ownerReadTimeout = 5 * time.Second
+	// movedOwnerReadTimeout applies where the start fails without it. A silent name server alone takes 5 s.
+	movedOwnerReadTimeout = 15 * time.Second
+)
 
 // Verify checks the store at startup. It fails if the store lacks the live remote segments or is not shared by the
 // running brokers. A standalone broker contacts the store only if the store's address has changed.
@@ -101,10 +104,12 @@ func (g *Gate) compareStores(ctx context.Context, before, here objstore.Location
 	key, remedy := "remote.store.url", fmt.Sprintf("set it to %s again", storeURL(before))
 	renamed := before
 	renamed.Endpoint = here.Endpoint
+	limit := movedOwnerReadTimeout
 	if renamed == here {
+		limit = ownerReadTimeout
 		key, remedy = "remote.store.endpoint", fmt.Sprintf("set it to the address of %s again", before)
 	}
-	owner, found, err := g.ownership.PeekOwner(ctx, ownerReadTimeout)
+	owner, found, err := g.ownership.PeekOwner(ctx, limit)
 	if _, known := segmentsByLocation[owner.LocationID]; err == nil && found && known {
 		return g.checkMovedStoreIsComplete(ctx, before, remedy)
 	}
