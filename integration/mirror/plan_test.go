@@ -122,7 +122,9 @@ func TestAGrantDoesNotLockItsCallerOut(t *testing.T) {
 	_, warnings := source.exits(0, grant+" --dry-run")
 	require.Contains(t, warnings, "would be refused")
 	require.NotContains(t, warnings, "undoes it")
-	source.run("acl grant --principal mirror --operation Alter --cluster")
+	source.run("acl grant --principal mirror --operation Alter,DescribeConfigs --cluster")
 	source.run(grant)
+	source.refuses("acl revoke --principal mirror --all", "--allow-lockout")
 	source.run("acl revoke --principal other --all")
+	source.run("acl revoke --principal mirror --all")
 }

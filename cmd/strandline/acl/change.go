@@ -122,8 +122,8 @@ func createACLs(ctx context.Context, conn *client.Connection, acls []access.ACL)
 
 func newRevokeCommand(c *client.Flags) *cobra.Command {
 	var (
-		r   grantFlags
-		all bool
+		r                 grantFlags
+		all, allowLockout bool
 	)
 	cmd := &cobra.Command{
 		Use: "revoke", Short: "Delete ACLs", Long: revokeHelp, Args: usage.ExactArgs(0, "no argument"),
@@ -134,6 +134,9 @@ func newRevokeCommand(c *client.Flags) *cobra.Command {
 			}
 			var deleted []access.ACL
 			if err := c.WithConn(cmd.Context(), func(ctx context.Context, conn *client.Connection) error {
+				if !allowLockout && revocationLocksOut(ctx, conn, filters) {
+					return errRevocationLocksOut
+				}
 				some, err := deleteACLs(ctx, conn, filters)
 				deleted = append(deleted, some...)
 				return err
@@ -148,6 +151,7 @@ func newRevokeCommand(c *client.Flags) *cobra.Command {
 	}
 	r.addTo(cmd)
 	cmd.Flags().BoolVar(&all, "all", false, "every ACL of the principal, also those that deny")
+	cmd.Flags().BoolVar(&allowLockout, allowLockoutFlag, false, "revoke even your own right to change ACLs")
 	return cmd
 }
 
