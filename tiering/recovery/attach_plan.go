@@ -50,7 +50,7 @@ func newAttachPlan(v *sourceScan, r Request, b config.Broker, store objstore.Loc
 	p.warnOfSource()
 	p.planBranch()
 	if store.IsBucket() && followed > 0 {
-		p.plan.Listing = listingCostOf(followed, b)
+		p.plan.Listing = listingCostOf(followed, p.brokers, b)
 	}
 	if why := v.img.AttachUnsupportedReason(); why != "" {
 		p.addObstacle(newFinding("cluster-cannot-attach-yet"), "%s", why)

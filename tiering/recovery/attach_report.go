@@ -42,9 +42,10 @@ type ListingCost struct {
 	CostPerMonth     float64 `json:"costPerMonth"`
 }
 
-func listingCostOf(partitions int, b config.Broker) *ListingCost {
+func listingCostOf(partitions, brokers int, b config.Broker) *ListingCost {
 	const month = 30 * 24 * time.Hour
-	requests := int64(partitions) * int64(month/b.TierAttachEvery)
+	const listingsPerBroker = 2 // the store's owners, and the source's snapshots
+	requests := int64(partitions+brokers*listingsPerBroker) * int64(month/b.TierAttachEvery)
 	return &ListingCost{Partitions: partitions, RequestsPerMonth: requests, CostPerMonth: float64(requests) / 1000 * b.Store.Prices["list"]}
 }
 
