@@ -14,6 +14,8 @@ type Tier struct {
 	Partitions []TierPartition `json:"partitions"`
 	Backup     *Backup         `json:"backup,omitempty"`
 	Deleting   []string        `json:"deleting"` // ids of deleted topics that still have objects
+	// ReadBackBytes counts the bytes of records that consumers have got from the store, since each broker's start.
+	ReadBackBytes int64 `json:"readBackBytes"`
 	// DeletionErrors say why the objects of deleted topics remain, and name each topic.
 	DeletionErrors []string `json:"deletionErrors,omitempty"`
 	// Undeleted is DeletionErrors in structured form. Only brokers send it to each other.

@@ -105,6 +105,11 @@ func (m *Metrics) LimitHit(limit string) { m.limits.WithLabelValues(limit).Inc()
 // Stats returns the counters of bytes sent from files.
 func (m *Metrics) Stats() *wire.Stats { return &m.stats }
 
+// RemoteFetchBytes returns the bytes of records that were sent to consumers from the remote tier.
+func (m *Metrics) RemoteFetchBytes() int64 {
+	return m.stats.Bytes(wire.RemoteTier, wire.SendfilePath) + m.stats.Bytes(wire.RemoteTier, wire.CopyPath)
+}
+
 func (m *Metrics) observe(key int16, d time.Duration) {
 	if key >= 0 && int(key) < len(m.requests) && m.requests[key] != nil {
 		m.requests[key].Observe(d.Seconds())

@@ -27,7 +27,8 @@ func (n *Node) attachBrokerToStatusReporter(context.Context) error {
 		Follower: n.follower, PlanAttachment: n.recoveries.PlanAttachment,
 		Verifier: n.newVerifier(), Backup: n.backup, Groups: n.groups, Queues: n.queues, Mirrors: n.mirrors,
 		Bundles: n.bundles, Zones: &billing.ZoneMeter{Traffic: n.traffic, Direct: n.forwarder.StoreBypassBytesByCause},
-		Flusher: n.flushes,
+		Flusher:       n.flushes,
+		ReadBackBytes: n.metrics.RemoteFetchBytes,
 		CoordinatorsReady: func() (bool, []string) {
 			if n.coordinatorsReady.Load() {
 				return true, nil

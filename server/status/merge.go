@@ -97,7 +97,7 @@ func mergeTierRows(p *image.Partition, rows []report.TierPartition) report.TierP
 	return row
 }
 
-// mergeObjectStoreStatus sums the brokers' cache figures. The store counts as healthy only if every broker says so.
+// mergeObjectStoreStatus sums the brokers' figures. The store counts as healthy only if every broker says so.
 func mergeObjectStoreStatus(answers map[cluster.BrokerID]report.Tier) report.Tier {
 	all := report.Tier{Partitions: []report.TierPartition{}}
 	var failures brokerErrors
@@ -114,6 +114,7 @@ func mergeObjectStoreStatus(answers map[cluster.BrokerID]report.Tier) report.Tie
 		}
 		all.Store.Warnings = appendMissing(all.Store.Warnings, one.Store.Warnings)
 		all.DeletionErrors = appendMissing(all.DeletionErrors, one.DeletionErrors)
+		all.ReadBackBytes += one.ReadBackBytes
 		all.Cache.Bytes += one.Cache.Bytes
 		all.Cache.LimitBytes += one.Cache.LimitBytes
 	}

@@ -43,3 +43,8 @@ func TestTheStoreIsInOrderOnlyForAllBrokers(t *testing.T) {
 	down := report.Tier{Store: report.Store{LastError: "no route"}}
 	require.Equal(t, "brokers 1,3: no route", mergeObjectStoreStatus(map[cluster.BrokerID]report.Tier{1: down, 2: good, 3: down}).Store.LastError)
 }
+
+func TestBytesReadBackAreSummed(t *testing.T) {
+	all := mergeObjectStoreStatus(map[cluster.BrokerID]report.Tier{1: {ReadBackBytes: 3}, 2: {ReadBackBytes: 4}})
+	require.EqualValues(t, 7, all.ReadBackBytes)
+}

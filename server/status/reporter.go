@@ -109,6 +109,8 @@ type BrokerParts struct {
 	Queues                       *queuecoord.Queues
 	Mirrors                      *mirrorcoord.Coordinator
 
+	// ReadBackBytes returns this broker's part of report.Tier.ReadBackBytes.
+	ReadBackBytes func() int64
 	// Withheld says why some partitions take no writes after a restore, or returns nil.
 	Withheld func() error
 

@@ -21,6 +21,7 @@ func (r *Reporter) localTierStatus(topic cluster.TopicID) report.Tier {
 	status.Store = r.describeStore(store)
 	cache := r.Parts.Cache.Stats()
 	status.Cache = report.Cache{Bytes: cache.Bytes, LimitBytes: cache.LimitBytes}
+	status.ReadBackBytes = r.Parts.ReadBackBytes()
 	sweeping := r.Parts.Sweeper.Status().LastErrors
 	uploads := map[cluster.TopicPartition]archive.PartitionStatus{}
 	for _, u := range r.Parts.Archiver.Status() {

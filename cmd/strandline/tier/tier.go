@@ -98,7 +98,12 @@ func tierStatus(ctx context.Context, c *client.Flags, args []string, prices conf
 	for _, warning := range status.Store.Warnings {
 		state += "\nwarning: " + warning
 	}
-	fmt.Fprintf(output.Stdout, "store %s: %s\ncache: %s of %s\n\n", status.Store.URL, state, output.SizeText(status.Cache.Bytes), output.SizeText(status.Cache.LimitBytes))
+	fmt.Fprintf(output.Stdout, "store %s: %s\ncache: %s of %s\n", status.Store.URL, state, output.SizeText(status.Cache.Bytes), output.SizeText(status.Cache.LimitBytes))
+	if status.ReadBackBytes > 0 {
+		size := output.SizeText(status.ReadBackBytes)
+		fmt.Fprintf(output.Stdout, "read back: %s from the store to consumers, since each broker's start\n", size)
+	}
+	fmt.Fprintln(output.Stdout)
 	w := tabwriter.NewWriter(output.Stdout, 0, 4, 2, ' ', 0)
 	if status.Store.Attached {
 		printAttachedPartitions(w, status.Partitions)
