@@ -37,3 +37,16 @@ func TestBadLinksAreRefused(t *testing.T) {
 		require.Error(t, err, bad)
 	}
 }
+
+func TestAConditionSearchedAsTextLinksToTheSearchByField(t *testing.T) {
+	link := func(text, place string) string {
+		q, err := parseRequest(url.Values{"topic": {"t"}, "q": {text}, "in": {place}})
+		require.NoError(t, err)
+		return listView{listRequest: q}.FieldSearch()
+	}
+	require.Contains(t, link("customer.country=DE", ""), "in=field&q=customer.country%3DDE")
+	require.Contains(t, link("id>7", "key"), "in=keyfield")
+	require.Empty(t, link("smith", ""))
+	require.Empty(t, link("a=b", "header"))
+	require.Empty(t, link("a=b", "field"))
+}

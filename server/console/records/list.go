@@ -196,3 +196,20 @@ func (l listView) Limits() []int64 {
 
 // Stay returns the link to the newest records with live updates off.
 func (l listView) Stay() string { return l.link() }
+
+// FieldSearch returns the link that repeats a search for text as a search by field.
+// It returns "" unless the text compares a field with a value.
+func (l listView) FieldSearch() string {
+	condition, err := scan.ParseCondition(l.Text)
+	if err != nil || condition.Operand == "" {
+		return ""
+	}
+	switch l.Place {
+	case "", "value":
+		return l.link("in", "field")
+	case "key", "exact":
+		return l.link("in", "keyfield")
+	default:
+		return ""
+	}
+}
