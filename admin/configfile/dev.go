@@ -19,6 +19,8 @@ type Dev struct {
 	Temporary bool
 	// AllAddresses makes the listeners bind every address in place of localhost, as a container needs.
 	AllAddresses bool
+	// HostName is the name by which other containers reach this one. It is empty outside a container.
+	HostName string
 }
 
 const (
@@ -35,6 +37,7 @@ func (l *mergedConfig) addDevDefaults(d Dev) error {
 		return fmt.Errorf("%s is set by %s, but the data of --dev is temporary, so the store would stay claimed by a cluster that is gone; "+
 			"add --data-dir FOLDER, or remove the key", storeKey, p.where)
 	}
+	l.warnOfLocalhost(d)
 	defaults := d.defaults(set)
 	switch logs, metadata := overrides(set, "log.dirs"), overrides(set, "metadata.log.dir"); {
 	case !d.Temporary:
@@ -87,15 +90,15 @@ func (d Dev) defaults(set map[string]Property) map[string]string {
 	if set[config.AttachURLKey].Value != "" {
 		delete(defaults, storeKey) // an attached node has no tier of its own
 	}
-	maps.Copy(defaults, listenerDefaults(set, host))
+	maps.Copy(defaults, d.listenerDefaults(set, host))
 	return defaults
 }
 
 // listenerDefaults returns listeners and advertised.listeners, each to fit what the user has set for the other.
-func listenerDefaults(set map[string]Property, host string) map[string]string {
+func (d Dev) listenerDefaults(set map[string]Property, host string) map[string]string {
 	listeners := "PLAINTEXT://" + host + ":9092"
 	advertised := set["advertised.listeners"]
-	if strings.HasPrefix(advertised.Source, "environment "+kafkaPrefix) && advertised.Value != "" {
+	if isFromKafkaVariable(advertised) && advertised.Value != "" {
 		// Kafka's images listen on the advertised ports. Other sources may advertise a port that is mapped.
 		listeners = withHost(advertised.Value, host)
 	}
@@ -112,9 +115,29 @@ func listenerDefaults(set map[string]Property, host string) map[string]string {
 		}
 	}
 	if len(wildcards) > 0 {
-		defaults["advertised.listeners"] = withHost(strings.Join(wildcards, ","), "localhost")
+		defaults["advertised.listeners"] = withHost(strings.Join(wildcards, ","), d.advertisedHost(set))
 	}
 	return defaults
+}
+
+// advertisedHost returns the default host to advertise for a listener on all addresses.
+// Listeners that were written for Kafka's images get the host name, as they do there.
+func (d Dev) advertisedHost(set map[string]Property) string {
+	if d.HostName != "" && isFromKafkaVariable(set["listeners"]) {
+		return d.HostName
+	}
+	return "localhost"
+}
+
+// warnOfLocalhost warns if a container was set up for Kafka, but names no listener. Kafka's images differ in what they
+// then advertise.
+func (l *mergedConfig) warnOfLocalhost(d Dev) {
+	named := overrides(l.set, "listeners") || overrides(l.set, "advertised.listeners")
+	forKafka := slices.ContainsFunc(slices.Collect(maps.Values(l.set)), isFromKafkaVariable)
+	if d.HostName != "" && forKafka && !named {
+		l.warn("advertised.listeners", "the broker advertises localhost:9092, which other containers cannot reach; "+
+			"for them, set KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://SERVICE:9092")
+	}
 }
 
 func isControllerListener(set map[string]Property, listener string) bool {

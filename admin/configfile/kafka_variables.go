@@ -63,6 +63,18 @@ func KafkaDataDir(environ []string) (dir string) {
 	return dir
 }
 
+// HasKafkaKeys reports whether a variable of Kafka's images names a broker key.
+func HasKafkaKeys(environ []string) bool {
+	return slices.ContainsFunc(environ, func(pair string) bool {
+		name, _, _ := strings.Cut(pair, "=")
+		return strings.HasPrefix(name, kafkaPrefix) && isBrokerKey(keyOfKafkaVariable(name))
+	})
+}
+
+func isFromKafkaVariable(p Property) bool {
+	return strings.HasPrefix(p.Source, "environment "+kafkaPrefix)
+}
+
 func namesDataDir(name, value string) bool {
 	key := keyOfKafkaVariable(name)
 	return strings.HasPrefix(name, kafkaPrefix) && (key == "log.dirs" || key == "log.dir") && !strings.Contains(value, ",")

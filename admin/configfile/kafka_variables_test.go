@@ -61,3 +61,26 @@ func TestKafkasLogDirectoryHoldsAllData(t *testing.T) {
 	b, _ := parseDev(t, laptop, "KAFKA_LOG_DIRS=/a,/b")
 	require.Equal(t, []string{"/a", "/b"}, b.LogDirs)
 }
+
+func TestOnlyKeysShowThatAContainerWasSetUpForKafka(t *testing.T) {
+	require.True(t, HasKafkaKeys([]string{"KAFKA_CFG_NODE_ID=1"}))
+	require.False(t, HasKafkaKeys(strings.Fields("NODE_ID=1 KAFKA_HEAP_OPTS=x "+serviceLinks)))
+}
+
+func TestKafkasListenersAdvertiseTheContainersName(t *testing.T) {
+	named := container
+	named.HostName = "kafka"
+	for variables, want := range map[string]string{
+		"":                                           "localhost:9092",
+		"STRANDLINE_LISTENERS=PLAINTEXT://:1":        "localhost:1",
+		"KAFKA_CFG_LISTENERS=PLAINTEXT://:1":         "kafka:1",
+		"KAFKA_LISTENERS=PLAINTEXT://0.0.0.0:1":      "kafka:1",
+		"KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://h:1": "h:1",
+	} {
+		b, warnings := parseDev(t, named, variables)
+		require.Equal(t, "PLAINTEXT://"+want, addresses(b.AdvertisedListeners), variables)
+		require.Empty(t, warnings, variables)
+	}
+	_, warnings := parseDev(t, named, "KAFKA_CFG_NODE_ID=1")
+	require.Contains(t, warnings, "advertises localhost")
+}

@@ -19,8 +19,12 @@ COPY --from=build /src/bin/strandline-table /usr/bin/strandline-table
 # A new volume takes its owner from this folder. `tier move` and `server --dev` use /tmp.
 COPY --from=build --chown=65532:65532 /src/bin/empty /var/lib/strandline
 COPY --from=build --chown=65532:65532 /src/bin/empty /tmp
-# Compose files for Kafka's images name this folder in KAFKA_LOG_DIRS.
+# Compose files for Kafka's images mount their volumes at these folders.
 COPY --from=build --chown=65532:65532 /src/bin/empty /var/lib/kafka/data
+COPY --from=build --chown=65532:65532 /src/bin/empty /bitnami/kafka/data
+COPY --from=build --chown=65532:65532 /src/bin/empty /tmp/kraft-combined-logs
+COPY --from=build --chown=65532:65532 /src/bin/empty /tmp/kafka-logs
+COPY --from=build --chown=65532:65532 /src/bin/empty /kafka
 ENV PATH=/usr/bin STRANDLINE_DEV_ALL_ADDRESSES=true
 USER 65532:65532
 WORKDIR /var/lib/strandline

@@ -19,9 +19,31 @@ import (
 // allAddressesEnv is the variable by which the image makes --dev reachable from outside its container.
 const allAddressesEnv = "STRANDLINE_DEV_ALL_ADDRESSES"
 
+func inImage() bool { return os.Getenv(allAddressesEnv) == "true" }
+
+// containerDataDir returns the folder for the data of a container that was set up for an image of Kafka, or "".
+func containerDataDir(environ []string) string {
+	if !inImage() {
+		return ""
+	}
+	mounts, _ := os.ReadFile("/proc/self/mounts") // without /proc, no volume is known
+	if dir := configfile.KafkaVolumeDir(string(mounts)); dir != "" {
+		return dir
+	}
+	// Even without a volume, Kafka's data outlasts a restart of its container.
+	const mayWrite = 2 // W_OK of access(2)
+	if configfile.HasKafkaKeys(environ) && syscall.Access(configfile.KafkaImageDir, mayWrite) == nil {
+		return configfile.KafkaImageDir
+	}
+	return ""
+}
+
 // devLayer returns the layer of --dev for a --data-dir. For "" it names a temporary folder, and does not make it.
 func devLayer(dataDir string) (*configfile.Dev, error) {
-	dev := &configfile.Dev{Dir: dataDir, Temporary: dataDir == "", AllAddresses: os.Getenv(allAddressesEnv) == "true"}
+	dev := &configfile.Dev{Dir: dataDir, Temporary: dataDir == "", AllAddresses: inImage()}
+	if inImage() {
+		dev.HostName, _ = os.Hostname() // without a name, localhost is advertised
+	}
 	if dev.Temporary {
 		dev.Dir = filepath.Join(os.TempDir(), "strandline-dev-"+strings.ToLower(rand.Text()[:12]))
 	}
