@@ -10,7 +10,6 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"net/http/pprof"
 	"net/url"
 	"strconv"
 	"sync"
@@ -48,6 +47,8 @@ type Config struct {
 	Ready func() Readiness
 	// Metrics, if set, supplies /metrics.
 	Metrics prometheus.Gatherer
+	// Profiles, if set, serves the paths below /debug/pprof/ other than cmdline.
+	Profiles http.Handler
 	// Handlers are further paths, e.g. "/tier/status".
 	Handlers map[string]http.Handler
 	Logger   *slog.Logger
@@ -141,11 +142,10 @@ func routes(cfg Config) http.Handler {
 	mux.Handle("GET /metrics", promhttp.HandlerFor(gatherer, promhttp.HandlerOpts{
 		ErrorLog: slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelError), ErrorHandling: promhttp.ContinueOnError,
 	}))
-	mux.HandleFunc("/debug/pprof/", pprof.Index)
 	mux.HandleFunc("/debug/pprof/cmdline", serveCmdline)
-	mux.HandleFunc("/debug/pprof/profile", pprof.Profile)
-	mux.HandleFunc("/debug/pprof/symbol", pprof.Symbol)
-	mux.HandleFunc("/debug/pprof/trace", pprof.Trace)
+	if cfg.Profiles != nil {
+		mux.Handle("/debug/pprof/", cfg.Profiles)
+	}
 	for path, h := range cfg.Handlers {
 		mux.Handle("GET "+path, h)
 	}

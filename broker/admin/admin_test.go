@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"net/http"
+	"net/http/pprof"
 	"strings"
 	"testing"
 
@@ -46,7 +47,7 @@ func TestPaths(t *testing.T) {
 	ready := Readiness{Reasons: []string{"log recovery"}, Tier: "ok"}
 	a := start(t, Config{Ready: func() Readiness { return ready }, Metrics: reg, Handlers: map[string]http.Handler{
 		"/tier/status": http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { WriteJSON(w, 200, map[string]int{"a": 1}) }),
-	}})
+	}, Profiles: http.HandlerFunc(pprof.Index)})
 	for path, want := range map[string]struct {
 		status int
 		body   string

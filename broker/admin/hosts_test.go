@@ -52,6 +52,7 @@ func TestHostIsCheckedOnEveryPathButTheProbes(t *testing.T) {
 		Hosts: Hosts{"ui.example"}, Console: handler, Handlers: map[string]http.Handler{"/tier/status": handler},
 		Ready: func() Readiness { return Readiness{Ready: true} },
 	}
+	cfg.Profiles = handler
 	open := start(t, cfg)
 	cfg.Token = "secret"
 	guarded := start(t, cfg)

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/http/pprof"
 	"net/url"
 	"strings"
 	"testing"
@@ -137,7 +138,8 @@ func TestConnectionsAreBoundedByDefault(t *testing.T) {
 func TestBodiesHaveADeadline(t *testing.T) {
 	for _, send := range []string{halfBody, strings.Replace(halfBody, "GET /livez", "POST /debug/pprof/symbol", 1)} {
 		synctest.Test(t, func(t *testing.T) {
-			require.Equal(t, requestTimeout, untilClosed(inMemory(t, Config{}, nil)(send)))
+			cfg := Config{Profiles: http.HandlerFunc(pprof.Symbol)}
+			require.Equal(t, requestTimeout, untilClosed(inMemory(t, cfg, nil)(send)))
 		})
 	}
 }

@@ -61,7 +61,7 @@ var effects = []struct {
 			// These run in the command line or in tests.
 			"cmd/strandline", "cmd/strandline/acl", "cmd/strandline/group", "cmd/strandline/kubernetes",
 			"cmd/strandline/schema", "cmd/strandline/security", "cmd/strandline/server", "cmd/strandline/tier", "cmd/strandline/user",
-			"tiering/move", "tiering/objstore/objstoretest", "table",
+			"tiering/move", "tiering/objstore/objstoretest", "table", "strandlinetest",
 		},
 	},
 	{

@@ -189,7 +189,9 @@ var table = map[string][]string{
 	"server/console/visit": family,
 	"server/httpauth":      {"schema/registry", "schema/rest", "broker/security/authorizer", "server/console/visit", "broker/admin", "broker/security/audit", "broker/security/relay", "broker/security/sasl", "internal/keystore", "internal/peer"},
 
-	"admin/report": {"broker/mirror", "broker/security/authorizer", "internal/cluster", "metadata/config", "tiering/billing"},
+	"admin/report":   {"broker/mirror", "broker/security/authorizer", "internal/cluster", "metadata/config", "tiering/billing"},
+	"strandlinetest": {"admin/configfile", "admin/release", "server/ready", "server/serve"},
+
 	"server/certificates": {
 		"admin/authority", "admin/report", "broker/security/clientauth", "broker/security/sasl", "internal/keystore",
 		"metadata/image", "metadata/request", "schema/registryclient",
@@ -364,7 +366,7 @@ func TestImportsFollowTheTable(t *testing.T) {
 }
 
 func TestPlanesImportOneWay(t *testing.T) {
-	rank := map[string]int{"internal": 0, "metadata": 1, "broker": 2, "tiering": 3, "schema": 4, "admin": 5, "server": 6, "cmd": 7, "table": 8, "integration": 9}
+	rank := map[string]int{"internal": 0, "metadata": 1, "broker": 2, "tiering": 3, "schema": 4, "admin": 5, "server": 6, "cmd": 7, "strandlinetest": 7, "table": 8, "integration": 9}
 	for _, f := range sources(t) {
 		from, _, _ := strings.Cut(f.pkg, "/")
 		if strings.HasSuffix(f.name, "_test.go") {

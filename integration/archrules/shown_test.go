@@ -39,6 +39,7 @@ func TestPagesNameTestsThatExist(t *testing.T) {
 		for _, page := range pages {
 			text, err := os.ReadFile(page)
 			require.NoError(t, err)
+			text = declared.ReplaceAll(text, nil) // an example declares the reader's test, not one of ours
 			for _, stale := range staleNames(string(text), tests) {
 				t.Errorf("%s: %s matches no test", page, stale)
 			}

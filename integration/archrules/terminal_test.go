@@ -9,7 +9,7 @@ import (
 func TestCommandsPrintThroughTheEscapingWriters(t *testing.T) {
 	direct := regexp.MustCompile(`fmt\.Print|os\.Std(out|err)`)
 	// These hand the file on, or write only a line end.
-	allowed := regexp.MustCompile(`NewEscapingWriter\(|progress\.|serve\.Run|cmd\.Std(out|err)|WriteString\("\\n"\)`)
+	allowed := regexp.MustCompile(`NewEscapingWriter\(|progress\.|Std(out|err): |cmd\.Std(out|err)|WriteString\("\\n"\)`)
 	commands := regexp.MustCompile(`^(cmd/.*|admin/.*|table)$`)
 	for _, f := range sources(t) {
 		if !commands.MatchString(f.pkg) || f.pkg == "admin/progress" || strings.HasSuffix(f.name, "_test.go") {

@@ -21,7 +21,7 @@ var sequential = map[string]string{
 // inCore reports whether -race=core reaches a package. The others would have the clouds' and
 // the schemas' libraries compiled a second time. make nightly-race names them too.
 func inCore(pkg string) bool {
-	outside := []string{"admin/", "cmd/", "schema/", "server/", "tiering/objstore/drivers"}
+	outside := []string{"admin/", "cmd/", "schema/", "server/", "strandlinetest", "tiering/objstore/drivers"}
 	return !slices.ContainsFunc(outside, func(prefix string) bool { return strings.HasPrefix(pkg, module+prefix) })
 }
 

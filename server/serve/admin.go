@@ -22,6 +22,7 @@ func (n *Node) listenAdmin() error {
 		Ready: n.status.Readiness, Metrics: metrics.WithHungDisks(n.registry, n.disks, n.watchedDirs()), Logger: n.cfg.Logger,
 		Handlers: n.status.Handlers(), Hosts: admin.AllowedHosts(&n.cfg.Broker), Sockets: n.descriptors.AdminSocketsMax,
 		Keys: n.keys.ForListener(config.AdminListener), Token: n.cfg.Broker.AdminToken, Principals: n.cfg.Broker.AdminPrincipals,
+		Profiles: n.cfg.Profiles,
 	}))
 	n.onClose("admin listener", n.admin.Close)
 	var addresses []string

@@ -6,7 +6,6 @@ import (
 
 	"strandline/broker/partition"
 	"strandline/broker/storage/keyindex"
-	"strandline/internal/background"
 	"strandline/server/status/metrics"
 	tiercompaction "strandline/tiering/compaction"
 )
@@ -38,7 +37,7 @@ func (n *Node) startCompactor(context.Context) error {
 		Topic: n.topic, Cleaner: n.replicas.Compaction.Config, Pace: n.replicas.Compaction.ThrottleIO,
 		Permit: n.location.MayUpload, CheckCatalog: n.sweeper.CheckCatalog, ExpediteUpload: n.archiver.ExpediteUpload, ReportBadObject: n.remote.ReportBadObject,
 		MayRewrite: n.location.MayRewrite, ConfirmRewrite: n.location.ConfirmRewrite,
-		IndexRoom: n.replicas.Compaction.HasIndexSpace, OnBusy: background.SetCompacting, Hook: n.cfg.Hook, Logger: n.cfg.Logger, Now: n.cfg.Now,
+		IndexRoom: n.replicas.Compaction.HasIndexSpace, OnBusy: n.cfg.Compacting, Hook: n.cfg.Hook, Logger: n.cfg.Logger, Now: n.cfg.Now,
 	})
 	n.registry.MustRegister(metrics.TierCompaction(n.compactor))
 	if n.attached() {

@@ -14,8 +14,8 @@ var errAbandoned = errors.New("a step has not ended in time")
 // runInterruptibly returns the result of step, or errAbandoned if step has not returned abandonAfter after the end of
 // ctx. A step cannot return while its disk hangs, nor after a fatal error of a metadata store.
 //
-// After errAbandoned, the caller must not read what step writes, and must end the process. For the files, that is the
-// same as a kill.
+// After errAbandoned, the caller must not read what step writes, and the process must not open the node's files
+// again. For the files, that is the same as a kill.
 func runInterruptibly(ctx context.Context, step func() error) error {
 	result := make(chan error, 1)
 	go func() { result <- step() }()

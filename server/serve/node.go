@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"net/http"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -81,6 +82,10 @@ type Config struct {
 	LogLevel *slog.LevelVar
 	// Console has the pages of the web console. Nil: the node serves none.
 	Console *httpauth.Pages
+	// Profiles serves Go's profiles on the admin listener. Nil: the node serves none.
+	Profiles http.Handler
+	// Compacting, if set, is called with true when a part starts to compact logs, and with false when it stops.
+	Compacting func(bool)
 	// Attach, if set, is carried out before the node is ready. It needs remote.attach.url.
 	Attach *recovery.Request
 	// Store, if set, is used instead of the object store configured in Broker.Store. It is for tests.
@@ -93,7 +98,7 @@ type Config struct {
 	Hook func(step string)
 	// Listening is called once the directories are locked and the addresses bound.
 	Listening func()
-	// Failed is called once on a fatal error.
+	// Failed is called once on a fatal error. If it is nil, a failure of the metadata ends the process.
 	Failed func(error)
 }
 
@@ -196,6 +201,9 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	}
 	if cfg.Now == nil {
 		cfg.Now = time.Now
+	}
+	if cfg.Compacting == nil {
+		cfg.Compacting = func(bool) {}
 	}
 	if cfg.LogLevel == nil {
 		cfg.LogLevel = new(slog.LevelVar)

@@ -8,7 +8,6 @@ import (
 	"strandline/broker/partition"
 	"strandline/broker/replicas"
 	"strandline/broker/storage/logdir"
-	"strandline/internal/background"
 	"strandline/internal/cluster"
 	"strandline/internal/due"
 	"strandline/server/status/metrics"
@@ -24,7 +23,7 @@ func (n *Node) startReplicas(ctx context.Context) error {
 			}
 		},
 		Replication: roleObserver{n.replication}, ISR: n.replication, Throttles: n.throttles,
-		Withheld: n.guard.Withheld, Hosting: n.coordinated, Index: n.keyIndex, CatchUp: n.catchUpCatalog, OnCompaction: background.SetCompacting,
+		Withheld: n.guard.Withheld, Hosting: n.coordinated, Index: n.keyIndex, CatchUp: n.catchUpCatalog, OnCompaction: n.cfg.Compacting,
 		Deletions: n.guard,
 		OnOffer:   n.notifyArchiver, Descriptors: n.descriptors, CheckLeader: n.replication.CheckLeader, Recheck: n.remote.Recheck,
 	})

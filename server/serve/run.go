@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net/http"
 	"time"
 
 	"github.com/coreos/go-systemd/v22/daemon"
 
 	"strandline/admin/configfile"
+	"strandline/internal/background"
 	"strandline/metadata/config"
 	"strandline/server/httpauth"
 	"strandline/server/ready"
@@ -29,6 +31,12 @@ type Process struct {
 	Stop            <-chan struct{} // closed by the first signal
 	Console         *httpauth.Pages
 	Attach          *recovery.Request // nil without --attach
+	Profiles        http.Handler      // see Config.Profiles
+	// Shared is set if the process belongs to another program.
+	// The node then leaves GOMAXPROCS alone, and reports nothing to systemd.
+	Shared bool
+	// Ready, if set, is called once the node is ready. The listeners have their bound ports.
+	Ready func(announcement ready.Announcement, listeners []config.Endpoint)
 }
 
 // Run is the server command: it starts a node, serves until p.Stop is closed or
@@ -59,7 +67,12 @@ func Run(src configfile.Sources, p Process) error {
 	}
 	cfg := Config{
 		Broker: broker, Version: p.Version, Commit: p.Commit, Logger: logger, LogLevel: level, Hook: stepHook(), Console: p.Console, Attach: p.Attach,
-		Listening: func() { notifySystemd(logger) }, Failed: func(err error) { cancel(err) },
+		Profiles: p.Profiles,
+		Failed:   func(err error) { cancel(err) },
+	}
+	if !p.Shared {
+		cfg.Listening = func() { notifySystemd(logger) }
+		cfg.Compacting = background.SetCompacting
 	}
 	var n *Node
 	err = runInterruptibly(ctx, func() (err error) {
@@ -78,6 +91,8 @@ func Run(src configfile.Sources, p Process) error {
 	announce := func() error { return ready.Announce(p.Stdout, p.Command, p.Version, broker, n.announcement) }
 	if err := runInterruptibly(ctx, announce); err != nil {
 		cancel(err)
+	} else if p.Ready != nil {
+		p.Ready(n.announcement, n.cfg.Broker.Listeners)
 	}
 	<-ctx.Done()
 	cause := context.Cause(ctx)

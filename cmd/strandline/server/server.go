@@ -42,7 +42,7 @@ func Command(version, commit string, console func() *httpauth.Pages) *cobra.Comm
 			"a directory as its tier, no rebalance delay and no backup. Every other source overrides these\n" +
 			"defaults. KAFKA_* and KAFKA_CFG_* variables then set keys too, below STRANDLINE_*, and\n" +
 			"KAFKA_LOG_DIRS stands for --data-dir. With " + allAddressesEnv + "=true, which the image\n" +
-			"sets, it listens on all addresses.\n\n" +
+			"sets, it listens on all addresses, and a container set up for Kafka keeps its data where Kafka would.\n\n" +
 			"--attach sets remote.attach.url in place of that tier, and does what `tier attach --execute` does\n" +
 			"before the broker is ready. It only gets and lists objects. A later start with the same flags and\n" +
 			"--data-dir keeps the topics. Without --writable, it adds those that the source has gained.",
@@ -63,7 +63,8 @@ func Command(version, commit string, console func() *httpauth.Pages) *cobra.Comm
 				src.Sets = append(src.Sets, config.AttachURLKey+"="+attach.url)
 			}
 			if dev {
-				if src.Dev, err = devLayer(cmp.Or(dataDir, configfile.KafkaDataDir(src.Environ))); err != nil {
+				dir := cmp.Or(dataDir, configfile.KafkaDataDir(src.Environ), containerDataDir(src.Environ))
+				if src.Dev, err = devLayer(dir); err != nil {
 					return err
 				}
 			}
@@ -145,7 +146,17 @@ func runServer(ctx context.Context, src configfile.Sources, awaited, version, co
 	}
 	background.Enable()
 	go background.TrimMemory(ctx.Done())
-	return serve.Run(src, serve.Process{Command: os.Args[0], Version: version, Commit: commit, Stdout: os.Stdout, Stderr: os.Stderr, Stop: ctx.Done(), Console: console, Attach: attach})
+	return serve.Run(src, serve.Process{
+		Command:  os.Args[0],
+		Version:  version,
+		Commit:   commit,
+		Stdout:   os.Stdout,
+		Stderr:   os.Stderr,
+		Stop:     ctx.Done(),
+		Console:  console,
+		Attach:   attach,
+		Profiles: profiles(),
+	})
 }
 
 func printConfig(ctx context.Context, src configfile.Sources, attach bool) error {

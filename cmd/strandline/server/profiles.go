@@ -1,0 +1,17 @@
+package server
+
+import (
+	"net/http"
+	"net/http/pprof"
+)
+
+// profiles returns the handler of /debug/pprof/. Importing net/http/pprof changes http.DefaultServeMux,
+// so only the command does it, and no package that strandlinetest links into other programs.
+func profiles() http.Handler {
+	mux := http.NewServeMux()
+	mux.HandleFunc("/debug/pprof/", pprof.Index)
+	mux.HandleFunc("/debug/pprof/profile", pprof.Profile)
+	mux.HandleFunc("/debug/pprof/symbol", pprof.Symbol)
+	mux.HandleFunc("/debug/pprof/trace", pprof.Trace)
+	return mux
+}
