@@ -16,7 +16,7 @@ PREFIX ?= /usr/local
 # No binary here keeps debug information, so the compiler need not write it.
 STATIC = CGO_ENABLED=0 GOFLAGS="-gcflags=all=-dwarf=false $$($(GO) env GOFLAGS) -trimpath"
 
-.PHONY: help build build-table test-table test-long-table bench-table install check-release release dependencies image chart push-chart manifests run cluster test test-rest test-all test-deploy test-nightly nightly-tests nightly-seeds nightly-loops nightly-race tools tools-deploy lint deadcode bench bench-kafka bench-tier bench-age bench-idle bench-partitions bench-mirror bench-bucket docs clean \
+.PHONY: help build build-table test-table test-long-table bench-table install check-release release dependencies image chart push-chart manifests check-store run cluster test test-rest test-all test-deploy test-nightly nightly-tests nightly-seeds nightly-loops nightly-race tools tools-deploy lint deadcode bench bench-kafka bench-tier bench-age bench-idle bench-partitions bench-mirror bench-bucket docs clean \
   test-long test-long-upgrades test-long-cluster test-long-steady test-long-bucket-seeds test-long-queue-seeds test-long-mirror-seeds test-long-attach-seeds test-long-migration test-long-transactions test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak test-long-groups test-long-clients test-long-compaction test-long-security test-long-recovery test-long-operating test-long-bucket test-long-seeds test-long-scale test-long-brokers test-long-release test-long-helm test-long-terraform fuzz
 
 help: ## this list
@@ -100,18 +100,22 @@ manifests: ## copy the alerts into the Helm chart, and render terraform/kubernet
 	cp terraform/monitoring/alerts.yml terraform/helm/strandline/
 	$(call tool-path,helm) terraform/helm/plain/render.sh terraform
 
+check-store:
+	@[[ '$(STORE)' =~ ^(minio)?$$ ]] || { echo "STORE=$(STORE): want minio, or nothing for a directory" >&2; exit 2; }
+
 # Small segments, little local retention and short pauses, so that the tier and
 # compaction are seen at work after a few megabytes. The last line restores two
 # defaults that --dev changes, so that the quick start shows the state of the backup
 # and keeps the usual disk reserve.
-run: build ## a broker in the foreground on ./data, with a directory as its tier
-	./$(BIN) server --dev --data-dir ./data \
+run: SERVER = $(if $(STORE),@exec $(SHELL) cmd/run-minio.sh ./$(BIN),./$(BIN) server --dev --data-dir ./data)
+run: check-store build ## a broker in the foreground on ./data, with a directory as its tier; STORE=minio starts MinIO as the tier, on ./data/minio
+	$(SERVER) \
 	  --set log.segment.bytes=1048576 --set log.roll.ms=10000 --set log.local.retention.bytes=4194304 \
 	  --set log.initial.task.delay.ms=1000 --set log.retention.check.interval.ms=2000 \
 	  --set remote.log.manager.task.interval.ms=1000 --set log.cleaner.backoff.ms=2000 \
 	  --set log.remote.copy.max.lag.ms=3600000 --set disk.reserved.bytes=268435456
 
-cluster: build ## three brokers in the foreground on ./data/cluster; clients at localhost:9092, 9094 and 9096; SECURE=1 adds TLS, logins and ACLs
+cluster: check-store build ## three brokers in the foreground on ./data/cluster; clients at localhost:9092, 9094 and 9096; SECURE=1 adds TLS, logins and ACLs, and STORE=minio adds MinIO
 	@exec $(SHELL) cmd/cluster.sh $(BIN)
 
 test: build ## the quick loop, with only Go: format, unit tests and a smoke test of the binary; TESTFLAGS=-race adds the race detector
@@ -147,6 +151,7 @@ test-nightly: tools tools-deploy ## the tests that .ci/run leaves out, and the r
 
 nightly-tests: tools tools-deploy ## only the tests that .ci/run leaves out
 	./integration/tools.sh msk-iam
+	./integration/deploy/tools.sh engine
 	STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) run ./integration/testrun nightly
 
 nightly-seeds: tools ## only the randomised tests, with the seeds from SEED on
@@ -159,7 +164,7 @@ nightly-loops:
 
 # .ci/run gives the race detector only to the other packages.
 nightly-race: tools
-	STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) run ./integration/testrun all -race '-skip=^TestOn(SeaweedFS|Versity|Garage)$$' ./{admin,cmd,schema,server}/... ./tiering/objstore/drivers
+	STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) run ./integration/testrun all -race '-skip=^TestOn(SeaweedFS|Versity|Garage)$$' ./{admin,cmd,schema,server,strandlinetest}/... ./tiering/objstore/drivers
 
 tools-deploy: ## install the tools of test-deploy
 	./integration/deploy/tools.sh

@@ -7,15 +7,20 @@
 #   CLUSTER_DIR         folder of all data (./data/cluster)
 #   SECURE              1 runs what `strandline security init` writes, in ./data/secure-cluster,
 #                       with a third port for each broker
+#   STORE               minio starts MinIO as the tier (see minio.sh), and adds -minio to the default folder
 #   CLUSTER_PORT        first of six ports: clients and controller of each broker (9092)
 #   CLUSTER_ADMIN_PORT  first of three admin ports, or 0 for any free ones (9644)
 #   CLUSTER_SCHEMA_PORT first of three ports of the schema registry, or 0 for any free ones (8081)
 set -u
+. "$(dirname "$0")/processes.sh"
+. "$(dirname "$0")/minio.sh"
 
 binary=${1:?usage: cluster.sh BINARY}
+minio=''
+[ "${STORE:-}" != minio ] || minio=1
 case ${SECURE:-0} in
-0) secure='' ports_each=2 dir=${CLUSTER_DIR:-data/cluster} ;;
-1) secure=1 ports_each=3 dir=${CLUSTER_DIR:-data/secure-cluster} ;;
+0) secure='' ports_each=2 dir=${CLUSTER_DIR:-data/cluster${minio:+-minio}} ;;
+1) secure=1 ports_each=3 dir=${CLUSTER_DIR:-data/secure-cluster${minio:+-minio}} ;;
 *) echo "cluster | SECURE=$SECURE: want 1 or 0" >&2 && exit 2 ;;
 esac
 port=${CLUSTER_PORT:-9092}
@@ -56,13 +61,21 @@ check_ports() {
   fi
   for id in $nodes; do
     for p in $(client_port "$id") $(controller_port "$id") $(last_port "$id") $(admin_port "$id"); do
-      if ((p > 0)) && (: <"/dev/tcp/127.0.0.1/$p") 2>/dev/null; then
+      if ((p > 0)) && port_in_use "$p"; then
         say "port $p is in use. Stop what listens there (make run, or another make cluster), or choose other ports:" \
           "  make cluster CLUSTER_PORT=19092 CLUSTER_ADMIN_PORT=19644" >&2
         exit 4
       fi
     done
   done
+}
+
+store_properties() {
+  if [ -n "$minio" ]; then
+    minio_properties
+  else
+    echo "remote.store.url=file://$(printf %s "$root" | sed 's/%/%25/g; s/#/%23/g; s/?/%3F/g')/tier"
+  fi
 }
 
 properties() {
@@ -83,7 +96,7 @@ log.dirs=$root/$1/logs
 metadata.log.dir=$root/$1/metadata
 remote.cache.dir=$root/$1/cache
 ready.file=$root/$1/ready.json
-remote.store.url=file://$(printf %s "$root" | sed 's/%/%25/g; s/#/%23/g; s/?/%3F/g')/tier
+$(store_properties)
 
 # Small segments and short pauses show the tier at work after a few megabytes.
 log.segment.bytes=1048576
@@ -105,25 +118,14 @@ prefix() {
   while IFS= read -r line; do printf 'node %s  | %s\n' "$1" "$line" 2>/dev/null; done
 }
 
-# guard stops a broker if this script is killed.
-guard() {
-  while kill -0 "$1"; do
-    kill -0 $$ || { kill "$1"; return; }
-    sleep 1
-  done
-}
-
-# start gives a broker its own process group. Otherwise Ctrl-C would reach it twice,
-# and a second signal cuts its stop short.
 start() {
   rm -f "$dir/$1/ready.json"
-  set -m
   set_command "$1"
-  "${command[@]}" </dev/null 2> >(prefix "$1") >/dev/null &
-  pids[$1]=$!
-  guard $! </dev/null >/dev/null 2>&1 &
-  set +m
+  spawn run_broker "$1"
+  pids[$1]=$spawned
 }
+
+run_broker() { exec "${command[@]}" 2> >(prefix "$1") >/dev/null; }
 
 # ended succeeds once for each broker that has ended, and sets its status.
 ended() {
@@ -135,9 +137,8 @@ ended() {
 
 stop() {
   trap '' INT TERM HUP PIPE
-  local pid
-  for pid in ${pids[*]}; do kill "$pid" && kill -CONT "$pid"; done 2>/dev/null
-  for pid in ${pids[*]}; do wait "$pid"; done 2>/dev/null
+  stop_processes ${pids[*]}
+  stop_minio
   say "stopped; the data stays in $dir"
 }
 
@@ -164,6 +165,7 @@ summary() {
   [ -z "$secure" ] || say "            log in as admin, with the password in $dir/security/ca/cluster.properties"
   registries=$(sed -n 's/.*"schemas":"\([^"]*\)".*/\1/p' "$dir"/{1,2,3}/ready.json | paste -sd, -)
   say "  schemas   ${registries:-no port is free; choose others with CLUSTER_SCHEMA_PORT=18081}"
+  [ -z "$minio" ] || say "  MinIO     $(minio_summary)"
   cat <<EOF
 
 Try, in another terminal:
@@ -175,12 +177,13 @@ Try, in another terminal:
   $binary consume numbers --last 3
   $(start_command 2)
 
-The last line starts broker 2 again. Ctrl-C here stops the brokers of this terminal.
+The last line starts broker 2 again. Ctrl-C here stops the brokers of this terminal${minio:+, and MinIO}.
 
 EOF
 }
 
 check_ports
+[ -z "$minio" ] || prepare_minio
 mkdir -p "$dir"/{1,2,3} && root=$(CDPATH='' cd "$dir" && pwd) || exit 1
 if [ -n "$secure" ]; then
   "$binary" security init "$dir/security" --node "1=localhost:$(client_port 1)" --node "2=localhost:$(client_port 2)" \
@@ -189,11 +192,14 @@ fi
 for id in $nodes; do properties "$id" >"$dir/$id/server.properties" || exit 1; done
 trap stop EXIT
 trap 'exit 0' INT TERM HUP PIPE
+[ -z "$minio" ] || start_minio "$root"
 for id in $nodes; do start "$id"; done
 await_ready
 summary
-while [ -n "${pids[1]}${pids[2]}${pids[3]}" ]; do
+# MinIO outlasts these brokers, because those that were started by hand need it.
+while [ -n "${pids[1]}${pids[2]}${pids[3]}$minio_pid" ]; do
   sleep 0.3
+  watch_minio
   for id in $nodes; do
     if ended "$id"; then
       say "broker $id has ended with status $status. To start it again, in another terminal:" "  $(start_command "$id")"

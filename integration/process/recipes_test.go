@@ -82,22 +82,17 @@ func (w *workshop) brokerFolders() []string {
 	return folders
 }
 
-func TestGoFixture(t *testing.T) {
+func TestGoRecipeInAnotherModule(t *testing.T) {
 	w := newWorkshop(t)
-	file := w.write("fixture_test.go", `package fixture
-
-import ("encoding/json"; "os"; "os/exec"; "path/filepath"; "strings"; "testing")
-
-func TestTwoAtOnce(t *testing.T) {
-	for _, bootstrap := range []string{startKafka(t), startKafka(t)} {
-		if out, err := exec.Command("strandline", "topic", "create", "t", "-b", bootstrap).CombinedOutput(); err != nil {
-			t.Fatalf("%v: %s", err, out)
-		}
-	}
-}
-`+kit.Recipe(t, developmentPage, "Fixtures", "go"))
-	require.Contains(t, w.run("go", "test", "-vet=off", "-count=1", "-v", file), "--- PASS: TestTwoAtOnce")
-	require.Empty(t, w.brokerFolders())
+	clone, err := filepath.Abs("../..")
+	require.NoError(t, err)
+	require.NoError(t, os.Symlink(clone, filepath.Join(w.dir, "../strandline")))
+	// With these and the GOFLAGS of make, the libraries are compiled as for testrun -race.
+	w.env = append(w.env, "CGO_ENABLED=1", "GOWORK=off")
+	w.write("shop_test.go", kit.Recipe(t, developmentPage, "In a Go test", "go"))
+	w.run("go", "mod", "init", "example.com/shop")
+	steps := strings.TrimSpace(kit.Recipe(t, developmentPage, "In a Go test", "sh"))
+	require.Contains(t, w.run("bash", "-ec", steps+" -v -vet=off -ldflags=-w"), "--- PASS: TestOrders")
 }
 
 func TestPythonFixture(t *testing.T) {
@@ -118,9 +113,11 @@ func TestJavaFixture(t *testing.T) {
 	w := newWorkshop(t)
 	source := w.write("UsesFixture.java", "import org.apache.kafka.clients.producer.*;\n"+kit.Recipe(t, developmentPage, "Fixtures", "java")+`
 public class UsesFixture {
+    static final DevKafka kafka = new DevKafka();
+
     public static void main(String[] args) throws Exception {
         var text = new org.apache.kafka.common.serialization.StringSerializer();
-        try (var kafka = new DevKafka();
+        try (kafka;
              var producer = new KafkaProducer<>(java.util.Map.<String, Object>of("bootstrap.servers", kafka.bootstrap), text, text)) {
             System.out.println("offset " + producer.send(new ProducerRecord<>("t", "x")).get().offset());
         }
@@ -150,32 +147,10 @@ func TestCIJobRecipe(t *testing.T) {
 	require.Regexp(t, `orders +3 `, out)
 }
 
-// dockerStandIn runs the container's commands on this machine, with ./container as its /tmp.
-const dockerStandIn = `mkdir container
-docker() {
-  case $1 in
-  run) while [ "$1" != server ]; do shift; done; strandline "${@/#\/tmp/container}" >&2 & echo id ;;
-  port) echo "$MAPPED" ;;
-  cp) cp "$2" "${3/#id:\/tmp/container}" ;;
-  exec) shift 2; "$@" ;;
-  esac
-}
-`
-
-func TestMappedPortRecipe(t *testing.T) {
-	w := newWorkshop(t)
-	defer w.stopBrokers()
-	mapped := kit.Publish(t, "127.0.0.1:0", w.onFreePorts())
-	w.env = append(w.env, "MAPPED="+mapped)
-	recipe := kit.Recipe(t, developmentPage, "A port that is mapped after the start", "sh")
-	out := w.run("bash", "-e", "-c", dockerStandIn+recipe+`strandline cluster status -b "$bootstrap"`)
-	require.Regexp(t, `active .* `+mapped, out)
-}
-
 // `make run` must open the data of earlier releases, and show the backup as the manual's examples do.
 func TestMakeRunKeepsItsFoldersAndSettings(t *testing.T) {
 	t.Parallel()
-	line, err := exec.Command(kit.Tool(t, "make"), "-C", "../..", "-s", "-n", "-o", "build", "run", "BIN=strandline").Output()
+	line, err := exec.Command(kit.Tool(t, "make"), "-C", "../..", "-s", "-n", "-o", "build", "-o", "check-store", "run", "BIN=strandline").Output()
 	require.NoError(t, err)
 	cmd := exec.Command("sh", "-c", strings.TrimSpace(string(line))+" --check-config")
 	cmd.Dir = t.TempDir()
