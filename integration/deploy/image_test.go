@@ -38,9 +38,14 @@ var (
 	imageDir  string // TestMain removes it
 )
 
-// imageIsolated is kit.Isolated for a test that needs the image, which is built once.
+// imageIsolated is kit.Isolated for a test that needs the image.
 func imageIsolated(t *testing.T) (image imageConfig, inside bool) {
 	t.Parallel()
+	return imageBuilt(t), kit.Isolated(t)
+}
+
+// imageBuilt returns the image, which is built once for this process and its children.
+func imageBuilt(t *testing.T) (image imageConfig) {
 	if os.Geteuid() != 0 {
 		t.Skip("chroot needs root")
 	}
@@ -56,7 +61,7 @@ func imageIsolated(t *testing.T) (image imageConfig, inside bool) {
 		require.NoError(t, os.Setenv(imageVariable, string(text)))
 	})
 	require.NoError(t, json.Unmarshal([]byte(os.Getenv(imageVariable)), &image), "the image was not built")
-	return image, kit.Isolated(t)
+	return image
 }
 
 // imageBuild runs the Dockerfile's steps. This machine's Go and CA roots stand in for

@@ -62,6 +62,19 @@ once kubernetes "kubernetes-server=1.34.3 kubernetes-client=1.34.3 etcd=3.4.16" 
 once helm kubernetes-helm=4.2.0 conda
 once debian "systemd,systemd-container,dbus,passwd,rpm" debian_root
 
+# Only the nightly tests ask for a container engine.
+engine_packages() {
+  ! dpkg -s "$@" >/dev/null 2>&1 || return 0
+  [ "$(id -u)" = 0 ] || { say "the tests in podman need root"; return 1; }
+  apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -qqy --no-install-recommends "$@"
+}
+if [[ $wanted == *" engine "* ]]; then
+  # Docker's containerd.io has its own runc, and apt would remove it for Debian's.
+  command -v runc >/dev/null || engine_packages runc || left_out+=(runc)
+  engine_packages podman netavark aardvark-dns iptables iproute2 || left_out+=(podman)
+  once engine testcontainers==4.15.0 venv
+fi
+
 # Monitoring
 
 if [ ${#left_out[@]} -gt 0 ]; then

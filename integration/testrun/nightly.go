@@ -83,6 +83,9 @@ var nightlyTests = table{
 		"TestUserDataFormsACluster", "TestUserDataGrowsOneBrokerToThree", "TestUserDataGuards", "TestUserDataSecured", "TestUserDataUnderSystemd",
 		// The gate runs the chart's manifests in TestKubernetes, and Compose without logins.
 		"TestHelm", "TestHelmManual", "TestHelmFirstMistakes", "TestHelmScheduling", "TestComposeSecured",
+		// These need podman. The gate runs the image and the compose files in chroots.
+		"TestEngineRunsTheImage", "TestEngineRunsCompose", "TestEngineRunsComposeSecured",
+		"TestEngineRunsTheDevelopmentRecipes", "TestEngineRunsKafkasComposeFiles",
 		// Alerts and dashboards in Prometheus. The gate checks that their metrics exist.
 		"TestEachAlertFiresAndStaysQuiet", "TestDashboardsShowAWorkingCluster", "TestDashboardsCountATransactionOnce",
 		"TestDashboardsShowAMirror", "TestIdleNodesWithoutABucketHaveNoAlertAndNoCost",
@@ -115,8 +118,14 @@ var nightlyTests = table{
 		// Kafka's tool. The gate calls the same APIs in TestTxnCommands.
 		"TestKafkaTransactionsTool",
 	},
-	// This needs a virtual machine. The gate runs the fixtures in Go and Python.
-	"integration/process": {"TestJavaFixture"},
+	"integration/process": {
+		// This needs a virtual machine. The gate runs the fixture in Python.
+		"TestJavaFixture",
+		// This compiles the broker for the race detector. The gate has the tests of strandlinetest.
+		"TestGoRecipeInAnotherModule",
+		// These wait for the timers that a user gets. The gate starts and stops MinIO in TestMakeRunBuildsMinIOOnce.
+		"TestMakeRunOnMinIO", "TestMakeClusterOnMinIO",
+	},
 	// These test a test, and need a build of their own.
 	"tiering/compaction": {"TestPlantedEarlyPurgeRevivesAKey", "TestPlantedDeposedLeaderSwaps"},
 }

@@ -3,7 +3,7 @@
 #   echo STRANDLINE_REMOTE_RECOVERY_WINDOW_MS=86400000 >> terraform/container/.env
 #   docker compose -f terraform/container/compose.yaml up --build --wait
 # Clients on the host use localhost:9092, 9094 and 9096. Clients in this network use
-# broker1:19092, broker2:19092 and broker3:19092.
+# broker1:19092, broker2:19092 and broker3:19092. The console is at http://localhost:9644.
 name: strandline
 
 x-broker: &broker
@@ -38,6 +38,8 @@ x-settings: &settings
   STRANDLINE_LOG_INITIAL_TASK_DELAY_MS: "1000"
   STRANDLINE_LOG_RETENTION_CHECK_INTERVAL_MS: "2000"
   STRANDLINE_REMOTE_LOG_MANAGER_TASK_INTERVAL_MS: "1000"
+  # The console has no login here, so publish port 9644 only on 127.0.0.1.
+  STRANDLINE_CONSOLE_ENABLE: "true"
   # For `docker compose exec broker1 strandline ...`.
   STRANDLINE_BOOTSTRAP: broker1:19092,broker2:19092,broker3:19092
 
