@@ -122,6 +122,9 @@ func TestSchemaImport(t *testing.T) {
 
 	// Both registries now give version 1 of one subject to different schemas.
 	s.does(avroRecord("New", ""), "schema", "register", "both", "-")
+	fresh, err := target.SchemaByVersion(t.Context(), "both", 1)
+	require.NoError(t, err)
+	require.Equal(t, 1004, fresh.ID, "two imports skip ids once")
 	old.does(avroRecord("Old", ""), "schema", "register", "both", "-")
 	old.does(avroRecord("User", `{"name":"o","type":"Old"}`), "schema", "register", "user", "-", "--reference", "Old=both")
 	stdout, stderr, code := s.CLI("", "schema", "import", old.Ready.Schemas)

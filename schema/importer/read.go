@@ -41,6 +41,14 @@ type Contents struct {
 	settings map[string]settings // by subject; "" holds the global settings
 }
 
+// LastID returns the highest schema id, or 0 if there is no schema.
+func (c Contents) LastID() (last int) {
+	for _, v := range c.versions {
+		last = max(last, v.ID)
+	}
+	return last
+}
+
 func configPath(subject string) string {
 	if subject == "" {
 		return "/config"

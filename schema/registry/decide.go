@@ -40,6 +40,8 @@ type Change struct {
 	Normalize bool     `json:"normalize"`
 	Permanent bool     `json:"permanent"`
 	Force     bool     `json:"force"`
+	// SourceLastID, in a switch to IMPORT mode, is the highest id that the source lists. New schemas get ids far above.
+	SourceLastID int `json:"sourceLastId,omitempty"`
 
 	review *schemaCheckResult
 }
@@ -76,7 +78,7 @@ func (s *State) Decide(c Change, t IDContext) (Decision, error) {
 	case ClearConfig:
 		return s.clearConfig(c)
 	case SetMode:
-		return s.setMode(c)
+		return s.setMode(c, t)
 	case ClearMode:
 		return s.clearMode(c)
 	}

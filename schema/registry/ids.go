@@ -59,6 +59,22 @@ func (i *idAllocator) reservedLimit(below cluster.Offset) (limit int) {
 	return limit
 }
 
+// unlistedIDsMax is how many ids above its highest listed one a source may have used, and then deleted permanently.
+const unlistedIDsMax = 1000
+
+// skipAfter returns the record that keeps new schemas from the ids that an import's source may have used. It returns
+// nil if those are already skipped, or if too few ids would remain.
+func (i *idAllocator) skipAfter(sourceLastID int, t IDContext) *Record {
+	first := sourceLastID + unlistedIDsMax + 1
+	if sourceLastID <= 0 || sourceLastID > math.MaxInt32-ReservedIDsMax || first <= i.next {
+		return nil
+	}
+	if t.LocalStart > i.skippedAt { // allocate will take this record for the skip that R3 needs
+		first = max(first, i.reservedLimit(math.MaxInt64))
+	}
+	return &Record{Kind: kindReserve, First: first, Limit: first + ReservedIDsMax}
+}
+
 // allocate returns an id for a new schema: requestedID if set, or else the next free id. If ids must be reserved first, it
 // instead returns the reservation record to append.
 func (i *idAllocator) allocate(requestedID int, t IDContext) (id int, reserveRecord *Record, err error) {

@@ -120,6 +120,22 @@ func TestAnImportedIDIsReservedToo(t *testing.T) {
 	require.Greater(t, out.ID, c.ID)
 }
 
+func TestAnImportSkipsIDsOnce(t *testing.T) {
+	w := newWorld(t)
+	nextIDAfterImport := func(sourceLastID, n int) int {
+		_, err := w.change(Change{Op: SetMode, Subject: "a", Settings: Settings{Mode: Import}, SourceLastID: sourceLastID})
+		require.NoError(t, err)
+		w.upload()
+		out, err := w.change(numbered(n))
+		require.NoError(t, err)
+		return out.ID
+	}
+	require.Equal(t, 1008, nextIDAfterImport(7, 0))
+	require.Equal(t, 1009, nextIDAfterImport(7, 1))
+	w.lose()
+	require.Greater(t, nextIDAfterImport(9, 2), 3000, "any reserved id may have been used")
+}
+
 // The records of FORMAT.md, as the first release with a registry wrote them.
 func TestStoredRecordsReplay(t *testing.T) {
 	w := newWorld(t)

@@ -88,7 +88,7 @@ func (s *State) mirroredError() error {
 	return Errorf(CodeNotPermitted, "The registry is in IMPORT mode while the mirror %s copies schemas; register them at its source, or run `strandline mirror promote`", s.mirror)
 }
 
-func (s *State) setMode(c Change) (Decision, error) {
+func (s *State) setMode(c Change, t IDContext) (Decision, error) {
 	if s.mirror != "" {
 		return Decision{}, s.mirroredError()
 	}
@@ -100,6 +100,9 @@ func (s *State) setMode(c Change) (Decision, error) {
 	if own.Mode == Import && s.EffectiveSettings(c.Subject).Mode != Import && !c.Force &&
 		slices.ContainsFunc(s.Subjects(false), func(name string) bool { return c.Subject == "" || name == c.Subject }) {
 		return Decision{}, Errorf(CodeNotPermitted, "Cannot import since found existing subjects")
+	}
+	if skip := s.ids.skipAfter(c.SourceLastID, t); skip != nil && own.Mode == Import {
+		return Decision{Record: skip, Again: true}, nil
 	}
 	return s.replaceSettings(c.Subject, own, Settings{Mode: own.Mode}), nil
 }

@@ -136,7 +136,10 @@ func (c *call) clearConfig(ctx context.Context) (any, error) {
 }
 
 func (c *call) setMode(ctx context.Context) (any, error) {
-	var in registry.Settings
+	var in struct {
+		Mode         registry.Mode `json:"mode"`
+		SourceLastID int           `json:"sourceLastId"` // only `schema import` sends it
+	}
 	err := c.decodeBody(&in)
 	if err == nil && strings.EqualFold(string(in.Mode), string(registry.Import)) {
 		err = c.authorizeAlterCluster()
@@ -144,7 +147,12 @@ func (c *call) setMode(ctx context.Context) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	out, err := c.submitChange(ctx, registry.Change{Op: registry.SetMode, Settings: registry.Settings{Mode: in.Mode}, Force: c.boolParam("force")})
+	out, err := c.submitChange(ctx, registry.Change{
+		Op:           registry.SetMode,
+		Settings:     registry.Settings{Mode: in.Mode},
+		Force:        c.boolParam("force"),
+		SourceLastID: in.SourceLastID,
+	})
 	return out.Settings, err
 }
 

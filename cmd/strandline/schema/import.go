@@ -25,7 +25,8 @@ Run the command again to copy what has changed.
 
 The target is in IMPORT mode meanwhile, and refuses other new schemas. The command
 restores the mode, also after a failure. It never gives an id a second meaning:
-it names each version that conflicts, copies the others, and fails.
+it names each version that conflicts, copies the others, and fails. New schemas skip
+the 1,000 ids after the source's highest, which it may have deleted permanently.
 
 The login for URL is USER:PASSWORD@ in the URL, or comes from --source-config.`
 
@@ -44,6 +45,9 @@ func newImport(c *client.Flags) *cobra.Command {
 		}
 		var result importer.Result
 		err = s.inImportMode(ctx, func() (err error) {
+			if err := s.skipIDsAfter(ctx, from.LastID()); err != nil {
+				return err
+			}
 			bar := progress.Start(os.Stderr, "version", 0)
 			defer bar.Stop()
 			s.Stderr = bar
@@ -63,6 +67,18 @@ func newImport(c *client.Flags) *cobra.Command {
 	})
 	cmd.Flags().StringVar(&file, "source-config", "", "properties `FILE` with the login and TLS settings for URL, such as basic.auth.user.info")
 	return cmd
+}
+
+// skipIDsAfter keeps new schemas from ids that the source no longer lists, but that old records may use. It is a
+// request of its own, because another kind of registry may refuse the field.
+func (s registrySession) skipIDsAfter(ctx context.Context, lastID int) error {
+	body := map[string]any{"mode": sr.ModeImport.String(), "sourceLastId": lastID}
+	err := s.registry.Do(sr.WithParams(ctx, sr.Force), http.MethodPut, "/mode", body, nil)
+	if answer, ok := errors.AsType[*sr.ResponseError](err); ok && answer.StatusCode < http.StatusInternalServerError {
+		s.Notef("warning: the registry skips no ids, so it may reuse those that the source has deleted permanently")
+		return nil
+	}
+	return err
 }
 
 // inImportMode switches the registry to IMPORT mode, runs work, and restores the previous mode. It restores the mode even if ctx
