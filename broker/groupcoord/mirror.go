@@ -51,6 +51,10 @@ func NewOffsetMirror(g *Groups, mesh *peer.Mesh, createTopic func(context.Contex
 	peer.Handle(mesh, methodCopyOffsets, peer.InterBroker, func(ctx context.Context, _ peer.Identity, req copyOffsetsRequest) ([]group.MirrorOutcome, error) {
 		return g.copyOffsets(ctx, req)
 	})
+	peer.Handle(mesh, methodShareStarts, peer.InterBroker,
+		func(ctx context.Context, _ peer.Identity, groupID []byte) (ShareStarts, error) {
+			return g.shareStarts(ctx, string(groupID))
+		})
 	return &OffsetMirror{g, mesh, createTopic}
 }
 
@@ -77,10 +81,7 @@ func (m *OffsetMirror) Copy(ctx context.Context, groupID string, offsets []Mirro
 }
 
 func (m *OffsetMirror) send(ctx context.Context, req copyOffsetsRequest) ([]group.MirrorOutcome, error) {
-	leader := cluster.NoBroker
-	if t, ok := m.groups.cfg.Watch.Image().Topic(Topic); ok {
-		leader = t.Partitions[cluster.CoordinatorPartition(string(req.Group), int32(len(t.Partitions)))].Leader
-	}
+	leader := m.coordinatorOf(string(req.Group))
 	switch leader {
 	case cluster.NoBroker:
 		return nil, group.ErrCoordinatorNotAvailable
@@ -88,6 +89,50 @@ func (m *OffsetMirror) send(ctx context.Context, req copyOffsetsRequest) ([]grou
 		return m.groups.copyOffsets(ctx, req)
 	}
 	return peer.CallBroker[[]group.MirrorOutcome](ctx, m.mesh, leader, methodCopyOffsets, req)
+}
+
+func (m *OffsetMirror) coordinatorOf(groupID string) cluster.BrokerID {
+	t, ok := m.groups.cfg.Watch.Image().Topic(Topic)
+	if !ok {
+		return cluster.NoBroker
+	}
+	return t.Partitions[cluster.CoordinatorPartition(groupID, int32(len(t.Partitions)))].Leader
+}
+
+const methodShareStarts = "groups.shareStarts"
+
+// ShareStarts holds a share group's start offsets, by topic name and partition.
+type ShareStarts = map[string]map[int32]int64
+
+// ShareStarts asks a share group's coordinator for the start offsets that the group has.
+func (m *OffsetMirror) ShareStarts(ctx context.Context, groupID string) (ShareStarts, error) {
+	leader := m.coordinatorOf(groupID)
+	switch leader {
+	case cluster.NoBroker:
+		return nil, group.ErrCoordinatorNotAvailable
+	case m.groups.cfg.Node:
+		return m.groups.shareStarts(ctx, groupID)
+	}
+	return peer.CallBroker[ShareStarts](ctx, m.mesh, leader, methodShareStarts, []byte(groupID))
+}
+
+func (g *Groups) shareStarts(ctx context.Context, groupID string) (ShareStarts, error) {
+	queues, err := g.Queues(ctx, groupID)
+	if err != nil {
+		return nil, err
+	}
+	starts := ShareStarts{}
+	for _, q := range queues {
+		t, ok := g.cfg.Watch.Image().TopicByID(q.Topic)
+		if !ok || q.Start < 0 {
+			continue
+		}
+		if starts[t.Name] == nil {
+			starts[t.Name] = map[int32]int64{}
+		}
+		starts[t.Name][q.Partition] = int64(q.Start)
+	}
+	return starts, nil
 }
 
 func (g *Groups) copyOffsets(ctx context.Context, req copyOffsetsRequest) ([]group.MirrorOutcome, error) {

@@ -33,13 +33,6 @@ type Inventory struct {
 	Unread                                    []Unread
 }
 
-// ShareGroup is a share group of the source.
-type ShareGroup struct {
-	Name string
-	// Unfinished counts its unfinished records by topic, with -1 for an unknown number. It is nil if the source did not tell the topics.
-	Unfinished map[string]int64
-}
-
 // User is a SCRAM credential of the source, without its secrets.
 type User struct {
 	Name      string
@@ -72,6 +65,7 @@ type Destination struct {
 	Access         access.Tables
 	ClusterConfigs map[string]string
 	GroupConfigs   func(group string) map[string]string
+	ShareStarts    map[string]ShareStarts // by group
 }
 
 // CopiedTopic is a mirror topic. It is zero for a topic that is already promoted.
@@ -109,29 +103,6 @@ func (v Inventory) Notes(here Destination) []finding.Finding {
 		notes = append(notes, Finding("schemas-are-left-behind", "the source stores a schema registry, which this mirror does not import; use `mirror alter --schemas` or `strandline schema import`, unless you keep that registry"))
 	}
 	return append(notes, v.unreadNotes()...)
-}
-
-// notes also names a group that has finished, because here it would start wherever share.auto.offset.reset says.
-func (g ShareGroup) notes(here Destination) []finding.Finding {
-	var queues []string
-	for _, topic := range slices.Sorted(maps.Keys(g.Unfinished)) {
-		switch n := g.Unfinished[topic]; {
-		case !here.Chosen(topic):
-		case n < 0:
-			queues = append(queues, topic)
-		default:
-			queues = append(queues, fmt.Sprintf("%d in %s", n, topic))
-		}
-	}
-	where := ""
-	if len(queues) > 0 {
-		where = " (" + joinNames(queues) + ")"
-	} else if len(g.Unfinished) > 0 {
-		return nil
-	}
-	return []finding.Finding{Finding("share-group-is-not-copied",
-		"share group %s is not copied, so its workers would skip its unfinished records here%s, or repeat finished ones; stop them, and before they start here, "+
-			"pipe the source's `strandline group describe GROUP -o json` into `strandline group reset-offsets GROUP --share --from-file - --execute`", g.Name, where)}
 }
 
 func (v Inventory) missingGroupConfigs(here Destination) (missing, unreadable []string) {

@@ -58,10 +58,13 @@ func TestNotesOnWhatIsNeverHere(t *testing.T) {
 	}
 	for want, v := range map[string]Inventory{
 		"share group a is not copied, so its workers would skip its unfinished records here (60 in jobs, mails)": {
-			ShareGroups: []ShareGroup{{"a", map[string]int64{"jobs": 60, "mails": -1, "later": 1}}, {"b", map[string]int64{"later": 1}}},
+			ShareGroups: []ShareGroup{
+				{"a", map[string][]Queue{"jobs": {{Unfinished: 60}}, "mails": {{Unfinished: -1}}, "later": {{}}}},
+				{"b", map[string][]Queue{"later": {{}}}},
+			},
 		},
 		"share group undescribed is":                      {ShareGroups: []ShareGroup{{Name: "undescribed"}}},
-		"(0 in jobs), or repeat finished ones; stop them": {ShareGroups: []ShareGroup{{"done", map[string]int64{"jobs": 0}}}},
+		"(0 in jobs), or repeat finished ones; stop them": {ShareGroups: []ShareGroup{{"done", map[string][]Queue{"jobs": {{}}}}}},
 		"passwords: a (SCRAM-SHA-256 SCRAM-SHA-512);":     {Users: []User{{"a", access.SCRAMSHA512}, {"a", access.SCRAMSHA256}}},
 		"supported here: all-clients;":                    {Subscriptions: []string{"all-clients"}},
 		"id-49 and 2 more;":                               {TransactionalIDs: many, RanTransactions: true},
@@ -89,4 +92,20 @@ func TestTopicNotes(t *testing.T) {
 	for _, want := range []string{"3 of the 4 topics", "offsets: logs;", "copied: orders (min.insync.replicas=2);", "source: orders (1, not 3);"} {
 		require.Contains(t, text, want)
 	}
+}
+
+func TestAShareGroupIsNamedUntilItStartsAtTheSameOffsets(t *testing.T) {
+	queues := []Queue{{Start: 5, Unfinished: 2}, {Partition: 1, Start: -1, Unfinished: -1}}
+	notes := func(starts map[int32]int64) string {
+		here := emptyDestination(t, "", "")
+		here.ShareStarts = map[string]ShareStarts{"a": {"jobs": starts}}
+		return textOf(ShareGroup{"a", map[string][]Queue{"jobs": queues}}.notes(here))
+	}
+	require.Contains(t, notes(nil), "(at least 2 in jobs)")
+	require.Empty(t, notes(map[int32]int64{0: 5}))
+	for _, starts := range []map[int32]int64{{0: 4}, {0: 7}, {1: 5}} {
+		require.Contains(t, notes(starts), "other start offsets")
+	}
+	queues[1].Unread = true
+	require.NotEmpty(t, notes(map[int32]int64{0: 5}))
 }

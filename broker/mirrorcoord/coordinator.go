@@ -52,6 +52,8 @@ type Config struct {
 	Writable func(cluster.TopicPartition) bool
 	// CopyOffsets stores a group's mirrored offsets at its group coordinator (M7).
 	CopyOffsets func(ctx context.Context, group string, offsets []groupcoord.MirroredOffset) ([]group.MirrorOutcome, error)
+	// ShareStarts reads the start offsets that a share group has in this cluster.
+	ShareStarts func(ctx context.Context, group string) (groupcoord.ShareStarts, error)
 	// CheckACL returns the reason why a client could not create an ACL, or nil.
 	CheckACL      func(access.ACL) error
 	HasAuthorizer bool

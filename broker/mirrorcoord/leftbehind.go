@@ -52,7 +52,7 @@ func (w *worker) refreshInventoryWithin(ctx context.Context, limit time.Duration
 }
 
 // leftBehind names what stays at the source, as last read. It says so if that was before asked.
-func (w *worker) leftBehind(req PromotionRequest, asked time.Time) (notes []finding.Finding) {
+func (w *worker) leftBehind(ctx context.Context, req PromotionRequest, asked time.Time) (notes []finding.Finding) {
 	w.mu.Lock()
 	topics, inventory := w.sourceTopics, w.inventory
 	w.mu.Unlock()
@@ -66,11 +66,28 @@ func (w *worker) leftBehind(req PromotionRequest, asked time.Time) (notes []find
 	if inventory.At.IsZero() {
 		return append(notes, unreadInventory())
 	}
+	here.ShareStarts = w.shareStartsHere(ctx, inventory.ShareGroups)
 	notes = append(notes, inventory.Notes(here)...)
 	if age := asked.Sub(inventory.At).Round(time.Second); age > 0 {
 		notes = append(notes, mirror.Finding("inventory-is-old", "the source was last asked %s ago what stays behind", age))
 	}
 	return notes
+}
+
+// shareStartsTimeout is short, because producers are stopped while a promotion runs.
+const shareStartsTimeout = 500 * time.Millisecond
+
+// shareStartsHere leaves out a group whose coordinator does not answer. The plan then names it as not moved.
+func (w *worker) shareStartsHere(ctx context.Context, groups []mirror.ShareGroup) map[string]mirror.ShareStarts {
+	ctx, cancel := context.WithTimeout(ctx, shareStartsTimeout)
+	defer cancel()
+	all := map[string]mirror.ShareStarts{}
+	for _, g := range groups {
+		if starts, err := w.cfg.ShareStarts(ctx, g.Name); err == nil {
+			all[g.Name] = starts
+		}
+	}
+	return all
 }
 
 func unreadInventory() finding.Finding {
@@ -95,7 +112,7 @@ func (c *Coordinator) localLeftBehind(ctx context.Context, req PromotionRequest)
 		return nil, err
 	}
 	w.refreshInventoryWithin(ctx, freshRoundWait)
-	return w.leftBehind(req, asked), nil
+	return w.leftBehind(ctx, req, asked), nil
 }
 
 func destination(img *image.Image, m request.Mirror, req PromotionRequest) (mirror.Destination, error) {

@@ -105,7 +105,7 @@ func (c *Coordinator) promoteLocally(ctx context.Context, req PromotionRequest) 
 	busy := w.roundTurn.run(ctx, func() {
 		var checked mirror.Observation
 		checked, p, err = w.check(ctx, req)
-		p.Notes = append(p.Notes, w.leftBehind(req, asked)...)
+		p.Notes = append(p.Notes, w.leftBehind(ctx, req, asked)...)
 		if changeBegan = err == nil && len(p.Obstacles) == 0 && req.Execute; changeBegan {
 			p, err = w.promote(context.WithoutCancel(ctx), req, checked, p) // it is finished even if the command has gone
 		}

@@ -87,46 +87,47 @@ func (v *survey) readGroups(ctx context.Context) error {
 		}
 	}
 	for names := range slices.Chunk(shareGroups, namesPerRequest) {
-		unfinished := v.unfinishedRecords(ctx, names)
+		queues := v.readQueues(ctx, names)
 		for _, name := range names {
-			v.found.ShareGroups = append(v.found.ShareGroups, mirror.ShareGroup{Name: name, Unfinished: unfinished[name]})
+			v.found.ShareGroups = append(v.found.ShareGroups, mirror.ShareGroup{Name: name, Topics: queues[name]})
 		}
 	}
 	return err
 }
 
-// unfinishedRecords returns the lag of share groups by topic, with -1 for an unknown one. It leaves out the groups that the
-// source does not describe, which are named all the same.
-func (v *survey) unfinishedRecords(ctx context.Context, groups []string) map[string]map[string]int64 {
+// readQueues returns the partitions of share groups, by group and topic. It leaves out the groups that the source does
+// not describe, which are named all the same.
+func (v *survey) readQueues(ctx context.Context, groups []string) map[string]map[string][]mirror.Queue {
 	req := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
 	for _, name := range groups {
 		req.Groups = append(req.Groups, kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: name})
 	}
-	all := map[string]map[string]int64{}
+	all := map[string]map[string][]mirror.Queue{}
 	for _, shard := range v.client.RequestSharded(ctx, req) {
 		resp, ok := shard.Resp.(*kmsg.DescribeShareGroupOffsetsResponse)
 		if !ok || shard.Err != nil {
 			continue
 		}
 		for _, g := range resp.Groups {
-			lags := map[string]int64{}
+			topics := map[string][]mirror.Queue{}
 			for _, t := range g.Topics {
-				lags[t.Topic] = lagOf(t.Partitions, resp.Version)
+				topics[t.Topic] = queuesOf(t, resp.Version)
 			}
-			all[g.GroupID] = lags
+			all[g.GroupID] = topics
 		}
 	}
 	return all
 }
 
-func lagOf(partitions []kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition, version int16) (sum int64) {
-	for _, p := range partitions {
-		if version < 1 || p.ErrorCode != 0 || p.Lag < 0 {
-			return -1
+func queuesOf(t kmsg.DescribeShareGroupOffsetsResponseGroupTopic, version int16) (queues []mirror.Queue) {
+	for _, p := range t.Partitions {
+		q := mirror.Queue{Partition: p.Partition, Start: p.StartOffset, Unfinished: p.Lag, Unread: p.ErrorCode != 0}
+		if version < 1 || q.Unread {
+			q.Unfinished = -1
 		}
-		sum += p.Lag
+		queues = append(queues, q)
 	}
-	return sum
+	return queues
 }
 
 func (v *survey) readUsers(ctx context.Context) error {

@@ -45,9 +45,11 @@ func (n *Node) startMirrors(context.Context) error {
 		Self: self, Metadata: n.meta, Replicas: n.replicas, LowDirsOfFollowers: n.replication.LowDirsOfFollowers,
 		Sources: sources, Logger: n.cfg.Logger,
 	})
+	offsets := groupcoord.NewOffsetMirror(n.groups, n.mesh, n.handler.CreateGroupsTopic)
 	n.mirrors = mirrorcoord.New(mirrorcoord.Config{
 		Self: self, Metadata: n.meta, Submit: tierCheckingSubmitter{n}.Submit, Mesh: n.mesh, Sources: sources,
-		CopyOffsets: groupcoord.NewOffsetMirror(n.groups, n.mesh, n.handler.CreateGroupsTopic).Copy,
+		CopyOffsets: offsets.Copy,
+		ShareStarts: offsets.ShareStarts,
 		CheckACL:    n.handler.CheckACL, HasAuthorizer: n.cfg.Broker.Authorizer,
 		Schemas: n.schemas.mirror, States: n.mirrorFetchers.States, Logger: n.cfg.Logger,
 		Writable: func(tp cluster.TopicPartition) bool {
