@@ -1,12 +1,15 @@
 package api
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"strandline/broker/group"
 	"strandline/metadata/access"
 	"strandline/metadata/request"
 )
@@ -63,13 +66,15 @@ func (h *Handler) deleteGroups(ctx context.Context, c call, req *kmsg.DeleteGrou
 const groupDeletionTimeout = 15 * time.Second
 
 // deleteGroup deletes a group, and ensures that recovering other topics from the object store later does not restore its
-// offsets.
+// offsets. It does so for a missing group too, so that a retry completes a deletion that reached no controller.
 func (h *Handler) deleteGroup(ctx context.Context, id string) error {
-	if err := h.changeShareOffsets(ctx, id, func() error { return h.cfg.GroupAdmin.Delete(ctx, id) }); err != nil || !h.cfg.Cluster.Image().RecoveryUnfinished() {
+	err := h.changeShareOffsets(ctx, id, func() error { return h.cfg.GroupAdmin.Delete(ctx, id) })
+	gone := err == nil || errors.Is(err, group.ErrGroupIDNotFound)
+	if !gone || !h.cfg.Cluster.Image().RecoveryUnfinished() {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, groupDeletionTimeout)
 	defer cancel()
-	_, err := h.cfg.Cluster.Submit(ctx, request.NoteDeletedGroup{Group: id})
-	return err
+	_, noteErr := h.cfg.Cluster.Submit(ctx, request.NoteDeletedGroup{Group: id})
+	return cmp.Or(noteErr, err)
 }

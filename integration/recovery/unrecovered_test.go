@@ -19,6 +19,7 @@ func TestUnrecoveredStateReturnsAfterAnUrgentTopic(t *testing.T) {
 		old.commit("kept", name, 0, 1)
 		old.commit("deleted", name, 0, 1)
 	}
+	old.commit("missing", "rest", 0, 1)
 	old.run("topic", "create", "plain", "--config", "remote.storage.enable=false")
 	for _, id := range []string{"saved", "revoked"} {
 		old.run("quota", "set", "--client-id", id, "producer_byte_rate=1000000")
@@ -33,13 +34,14 @@ func TestUnrecoveredStateReturnsAfterAnUrgentTopic(t *testing.T) {
 	require.Contains(t, s.run("tier", "status"), "only chosen topics")
 	s.run("topic", "delete", "gone")
 	s.run("group", "delete", "deleted")
+	s.refused("GROUP_ID_NOT_FOUND", "group", "delete", "missing") // as the retry of a deletion is
 	s.run("quota", "set", "--client-id", "revoked", "producer_byte_rate=5")
 	s.run("quota", "delete", "--client-id", "revoked")
 	s.KillAll()
 	s.Start()
 
 	plan := s.recover("--execute")
-	require.Equal(t, recovery.OmittedSettings{Groups: []string{"deleted"}}, plan.LeftOut)
+	require.Equal(t, recovery.OmittedSettings{Groups: []string{"deleted", "missing"}}, plan.LeftOut)
 	require.Equal(t, []string{"__consumer_offsets", "plain", "rest", "urgent"}, strings.Fields(s.run("topic", "list", "--names")))
 	require.Equal(t, want, s.records("rest", "urgent"))
 	require.Equal(t, map[string]string{"rest-0": "1 note", "urgent-0": "1 note"}, s.offsets("kept"))
