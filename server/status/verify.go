@@ -1,9 +1,11 @@
 package status
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strconv"
+	"time"
 
 	"strandline/metadata/access"
 	"strandline/tiering/location"
@@ -21,10 +23,12 @@ func (r *Reporter) verifyStore(ctx context.Context, q Query) (verify.Progress, e
 	asked := q.url.Query()
 	rate, rateErr := strconv.ParseInt(asked.Get("rate"), 10, 64)
 	seen, seenErr := strconv.Atoi(asked.Get("seen"))
-	if err := errors.Join(rateErr, seenErr); err != nil {
+	newerThan, ageErr := time.ParseDuration(cmp.Or(asked.Get("newerThan"), "0"))
+	if err := errors.Join(rateErr, seenErr, ageErr); err != nil {
 		return verify.Progress{}, err
 	}
 	req := verify.Request{ID: asked.Get("run") + " " + q.caller.Principal, WholeStore: q.topic == nil, BytesPerSecond: rate, Seen: seen}
+	req.NewerThan = newerThan
 	for t := range q.img.Topics() {
 		if q.includesTopic(t) {
 			req.Topics = append(req.Topics, t)

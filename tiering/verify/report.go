@@ -45,6 +45,9 @@ type Report struct {
 	// Unknown lists the first objects that the catalog does not name. UnknownObjects counts them all.
 	Unknown        []Finding `json:"unknown"`
 	UnknownObjects int64     `json:"unknownObjects"`
+	// NewerThanMs is the run's bound by age, if it has one. Skipped counts the older segment objects.
+	NewerThanMs int64 `json:"newerThanMs,omitempty"`
+	Skipped     int64 `json:"skipped,omitempty"`
 	// CappedAt is SharedCapBytesPerSecond if that rate limit applied to the verification.
 	CappedAt int64 `json:"cappedBytesPerSecond,omitempty"`
 	// Error says why the run ended before it had checked everything.

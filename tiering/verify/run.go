@@ -42,6 +42,9 @@ type verification struct {
 	layout manifest.Layout
 	names  map[cluster.TopicID]string
 
+	// reread has the keys of the segment objects that the run covers and that were known as bad before.
+	reread []string
+
 	mu       sync.Mutex
 	progress Progress
 }
@@ -162,8 +165,23 @@ func (r *verification) finding(key string, problem Problem, detail string) Findi
 func (r *verification) checkSegments(
 	ctx context.Context, readers *errgroup.Group, partitions []cluster.TopicPartition,
 ) error {
+	began := time.Now()
+	knownBad := map[string]bool{}
+	for _, o := range r.Remote.BadObjects() {
+		knownBad[o.Key] = true
+	}
 	for _, tp := range partitions {
 		err := r.forEachLiveSegment(tp, func(s catalog.Segment) error {
+			if r.NewerThan > 0 && began.Sub(writtenAt(s)) > r.NewerThan {
+				r.update(func(p *Progress) {
+					p.Skipped++
+					p.TotalBytes -= s.Object.ObjectBytes
+				})
+				return ctx.Err()
+			}
+			if knownBad[s.Key] {
+				r.reread = append(r.reread, s.Key)
+			}
 			r.startCheck(readers, s.Object.ObjectBytes, func(store objstore.Store) ([]Finding, error) {
 				return r.checkSegment(ctx, store, tp, s)
 			})
@@ -174,6 +192,14 @@ func (r *verification) checkSegments(
 		}
 	}
 	return nil
+}
+
+// writtenAt returns when a live segment's object was written. Compaction puts old records into new objects.
+func writtenAt(s catalog.Segment) time.Time {
+	if s.FilteredAt > 0 {
+		return time.UnixMilli(s.ChangedMs)
+	}
+	return time.UnixMilli(s.UploadedMs)
 }
 
 // forEachLiveSegment calls visit for each live segment below the present remote end offset, so that uploads cannot

@@ -10,6 +10,7 @@ import (
 	"strandline/metadata/catalog"
 	"strandline/metadata/request"
 	"strandline/metadata/watch"
+	"strandline/tiering/remotelog"
 )
 
 // growingCatalog has one segment for each offset below end, and counts the entries that are read.
@@ -48,4 +49,17 @@ func TestTheCatalogIsReadInPagesUpToItsFirstEnd(t *testing.T) {
 		}))
 		require.EqualValues(t, end, visited)
 	}
+}
+
+func TestARunThatSkipsObjectsClearsOnlyWhatItRead(t *testing.T) {
+	r := &verification{Request: Request{WholeStore: true}, reread: []string{"new"}}
+	require.True(t, r.result(true).WholeStore)
+	r.progress.Skipped = 1
+	require.Equal(t, remotelog.VerifyResult{Keys: []string{"new"}}, r.result(true))
+	require.Zero(t, r.result(false))
+}
+
+func TestARewriteIsANewObject(t *testing.T) {
+	require.EqualValues(t, 1, writtenAt(catalog.Segment{UploadedMs: 1, ChangedMs: 9}).UnixMilli())
+	require.EqualValues(t, 9, writtenAt(catalog.Segment{UploadedMs: 1, ChangedMs: 9, FilteredAt: 1}).UnixMilli())
 }

@@ -61,6 +61,8 @@ type Request struct {
 	// WholeStore adds the objects that belong to none of the Topics.
 	WholeStore     bool
 	BytesPerSecond int64 // 0: no limit
+	// NewerThan, if above 0, skips the segment objects that were written longer ago.
+	NewerThan time.Duration
 	// Capped additionally limits the verification's read rate to its share of SharedCapBytesPerSecond.
 	Capped bool
 	// Began, if set, is called if the request starts a new verification instead of polling an existing one.
@@ -149,6 +151,7 @@ func (s *Service) findOrStartVerification(req Request) (*verification, error) {
 	r.progress = Progress{Run: cluster.NewUUID().String(), Report: Report{
 		Store: s.cfg.Store.Location().String(), WholeStore: req.WholeStore, Topics: len(req.Topics), Unknown: []Finding{},
 	}}
+	r.progress.NewerThanMs = req.NewerThan.Milliseconds()
 	if req.Capped {
 		r.shared, r.progress.CappedAt = &s.capped, SharedCapBytesPerSecond
 	}

@@ -38,6 +38,10 @@ func (r *verification) result(complete bool) (v remotelog.VerifyResult) {
 	for _, f := range r.progress.Bad[:min(len(r.progress.Bad), remotelog.MaxBadObjects)] {
 		v.Bad = append(v.Bad, f.toRemoteFinding())
 	}
+	if complete && r.progress.Skipped > 0 { // the findings of skipped objects must stay
+		v.Keys = r.reread
+		return v
+	}
 	v.WholeStore = complete && r.WholeStore
 	if complete && !r.WholeStore {
 		for _, t := range r.Topics {

@@ -25,6 +25,7 @@ import (
 
 func newTierVerify(c *client.Flags) *cobra.Command {
 	var rate string
+	var newerThan usage.AgeFlag
 	cmd := &cobra.Command{
 		Use:   "verify [TOPIC]",
 		Short: "Check the object store against the catalog, and every object against its checksums",
@@ -45,9 +46,18 @@ func newTierVerify(c *client.Flags) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return tierVerify(cmd.Context(), c, url.Values{"topic": args, "rate": {fmt.Sprint(bytes)}, "run": {cluster.NewUUID().String()}})
+			query := url.Values{"topic": args, "rate": {fmt.Sprint(bytes)}, "run": {cluster.NewUUID().String()}}
+			if cmd.Flags().Changed("newer-than") {
+				if time.Duration(newerThan) < time.Millisecond {
+					return usage.Errorf("--newer-than: want an age of at least 1ms, such as 7d")
+				}
+				query.Set("newerThan", newerThan.String())
+			}
+			return tierVerify(cmd.Context(), c, query)
 		},
 	}
+	cmd.Flags().Var(&newerThan, "newer-than", "read only the segments that were uploaded or compacted within this "+
+		"`AGE`, such as 7d; the JSON field skipped counts the others")
 	cmd.Flags().StringVar(&rate, "rate", "100MiB", "the most `BYTES` a second that the broker reads from the store; 0: no limit. Without Alter on the cluster, at most "+output.SizeText(verify.SharedCapBytesPerSecond))
 	return cmd
 }
@@ -88,6 +98,8 @@ func pollVerificationUntilDone(ctx context.Context, c *client.Flags, query url.V
 			return last.Report, errors.New("the broker does not know this command; upgrade it")
 		case err != nil:
 			return last.Report, err
+		case query.Has("newerThan") && now.NewerThanMs == 0:
+			return last.Report, errors.New("the broker does not know --newer-than; upgrade it")
 		case last.Run != "" && now.Run != last.Run:
 			fmt.Fprintln(bar, "The broker has restarted or changed. The verification begins again.")
 			last = verify.Progress{}
@@ -132,6 +144,9 @@ func printVerification(w io.Writer, r verify.Report) {
 		scope = output.Pluralize(int64(r.Topics), "topic") + " in " + scope
 	}
 	fmt.Fprintf(w, "Checked %s (%s) of %s: %d bad, %d unknown.\n", output.Pluralize(r.Objects, "object"), output.SizeText(r.Bytes), scope, len(r.Bad), r.UnknownObjects)
+	if r.Skipped > 0 {
+		fmt.Fprintf(w, "Skipped %s.\n", output.Pluralize(r.Skipped, "older object"))
+	}
 	if r.UnknownObjects > 0 {
 		fmt.Fprintln(w, "Unknown objects are no failure: no topic reads them. Before you delete one, check that `strandline tier recover` does not name its topic.")
 	}
