@@ -93,9 +93,21 @@ func FirstProblem(s *report.Cluster) *HealthProblem {
 	case s.Moves != nil:
 		t.Cause = MoveProgressText(s.Moves)
 	case t.Cause == "":
-		return cmp.Or(DamagedObjectsProblem(s), bundleDeletionProblem(s))
+		return cmp.Or(openingProblem(s), DamagedObjectsProblem(s), bundleDeletionProblem(s))
 	}
 	return &t
+}
+
+func openingProblem(s *report.Cluster) *HealthProblem {
+	for _, n := range s.Nodes {
+		if n.Opening > 0 {
+			return &HealthProblem{
+				Cause:  fmt.Sprintf("node %d is still opening %s", n.ID, output.Pluralize(int64(n.Opening), "replica")),
+				Remedy: "Wait for it. If this lasts, read its log.",
+			}
+		}
+	}
+	return nil
 }
 
 // DamagedObjectsProblem reports damaged or missing objects in the object store. It has the lowest priority of all problems,

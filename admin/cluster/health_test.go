@@ -24,6 +24,7 @@ func TestTroubleNamesARemedy(t *testing.T) {
 		{report.Cluster{Quorum: true, Nodes: active, Partitions: moving, UnderReplicated: 1}, "catch up", false},
 		{report.Cluster{Quorum: true, Nodes: active, Partitions: offline, UnderReplicated: 1, Offline: 1}, "`run cluster elect t --partition 0`", false},
 		{report.Cluster{Quorum: true, Nodes: []report.Node{{ID: 1, State: report.Active, BadObjects: 2}}}, "tier verify", false},
+		{report.Cluster{Quorum: true, Nodes: []report.Node{{State: report.Active, Opening: 2}}}, "Wait for it", false},
 		{report.Cluster{Quorum: true, Nodes: []report.Node{{ID: 1, State: report.Active, BundleDeletionFails: true}}}, "tier status", false},
 		{report.Cluster{Quorum: true, Nodes: active, Partitions: moving}, "until the moves have ended", true},
 		{report.Cluster{Quorum: true, Nodes: active, Moves: &report.MoveProgress{Rebalancing: true}}, "until the moves have ended", true},

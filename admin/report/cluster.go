@@ -85,6 +85,8 @@ type Node struct {
 	StoreError string `json:"storeError,omitempty"`
 	// Unopened is true if the broker cannot open replicas that it should lead. The Note field names some of them.
 	Unopened bool `json:"unopened,omitempty"`
+	// Opening counts the replicas that the broker has yet to open, or to lead.
+	Opening int `json:"opening,omitempty"`
 	// BadObjects counts the damaged and missing objects known to this broker. The counts of different brokers may overlap.
 	BadObjects int `json:"badObjects,omitempty"`
 	// AttachedWaiting counts the followed partitions that the node leads and that cannot follow their source.

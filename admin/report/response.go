@@ -80,6 +80,7 @@ type ProbeResult struct {
 	Copies     []SurvivingReplica `json:"copies"`               // in the order of ProbeRequest.Partitions; empty unless Serving
 	StoreError string             `json:"storeError,omitempty"` // why the broker cannot use the object store
 	Unopened   bool               `json:"unopened,omitempty"`   // the broker cannot open replicas that it should lead
+	Opening    int                `json:"opening,omitempty"`    // as Node.Opening
 	BadObjects int                `json:"badObjects,omitempty"` // damaged and missing objects that the broker knows of
 
 	BundleDeletionFails bool `json:"bundleDeletionFails,omitempty"` // the broker keeps failing to delete expired bundles

@@ -48,6 +48,7 @@ func (r *Reporter) Cluster(ctx context.Context, q Query) (report.Cluster, error)
 		}
 	}
 	peer.AskAll(slices.All(c.Nodes), func(i int, node report.Node) { r.probeNode(ctx, q, &c.Nodes[i], offline[node.ID]) })
+	showListener(q.img, q.caller.Listener, c.Nodes)
 	noteShorterWindows(c.Nodes)
 	return c, nil
 }
@@ -140,6 +141,20 @@ func listNodes(img *image.Image, quorum watch.Quorum) []report.Node {
 	return list
 }
 
+// showListener gives each broker the address of the named listener, if it has one. It runs after the probes, because
+// an admin URL takes its host from the first listener.
+func showListener(img *image.Image, name string, nodes []report.Node) {
+	for i, node := range nodes {
+		b, ok := img.Broker(node.ID)
+		if !ok {
+			continue
+		}
+		if l, ok := b.Listener(name); ok {
+			nodes[i].Host = net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port)))
+		}
+	}
+}
+
 // offlineReplicaProbe is a query to one broker about its replicas of offline partitions. The answers are written to copies.
 type offlineReplicaProbe struct {
 	probe  report.ProbeRequest
@@ -182,6 +197,7 @@ func (r *Reporter) probeNode(ctx context.Context, q Query, node *report.Node, of
 	node.BadObjects = answer.BadObjects
 	node.AttachedWaiting = answer.AttachedWaiting
 	node.Unopened = answer.Unopened
+	node.Opening = answer.Opening
 	node.RecoveryWindowMs = answer.RecoveryWindowMs
 	note := func(code finding.Code, text string) { node.Findings = append(node.Findings, findingsOf(code, text)...) }
 	if node.VoteLost = node.Voter && node.Answers && answer.Directory != node.Directory; node.VoteLost {
@@ -279,6 +295,7 @@ func (r *Reporter) answerProbe(ctx context.Context, probe report.ProbeRequest) r
 	if !answer.Hung {
 		_, unopened, starved := r.Replicas.Servable()
 		answer.Unopened = len(unopened)+starved > 0
+		answer.Opening = r.openingReplicas(ctx)
 	}
 	if writable, reasons := r.Replicas.Space.Writable(); !writable {
 		answer.Full = reasons
