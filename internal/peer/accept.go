@@ -4,7 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
+	"slices"
+	"syscall"
 )
 
 // loginStepsMax bounds the round trips of a SASL login. SCRAM needs two.
@@ -58,6 +61,14 @@ func (m *Mesh) acceptNode(ctx context.Context, c incomingConn, scope ListenerRol
 // exist.
 type failedLogin struct{ error }
 
+func (e failedLogin) Unwrap() error { return e.error }
+
+// IsHangUp reports whether a login ended because either side closed the connection, as a node does when it stops.
+func IsHangUp(err error) bool {
+	causes := []error{io.EOF, net.ErrClosed, context.Canceled, syscall.ECONNRESET, syscall.EPIPE}
+	return slices.ContainsFunc(causes, func(cause error) bool { return errors.Is(err, cause) })
+}
+
 // refuse tells a rejected caller the cause, without revealing the cluster id. If the connection were closed silently, the
 // caller would conclude that this process had died.
 func (m *Mesh) refuse(c net.Conn, g *Guard, cause error) {
@@ -70,6 +81,9 @@ func (m *Mesh) refuse(c net.Conn, g *Guard, cause error) {
 }
 
 func (m *Mesh) logRefusal(c net.Conn, g *Guard, cause error) {
+	if IsHangUp(cause) {
+		return
+	}
 	m.warn(m.acceptLog, "refused a connection to a listener for nodes", "listener", g.Listener, "remote", c.RemoteAddr().String(), "cause", cause.Error())
 }
 

@@ -38,15 +38,15 @@ func (h dedupHandler) WithGroup(name string) slog.Handler {
 }
 
 func (h dedupHandler) Handle(ctx context.Context, r slog.Record) error {
-	if r.Level == slog.LevelWarn && h.isRepeatedWarning(r) {
-		if r.Level = slog.LevelDebug; !h.Enabled(ctx, r.Level) {
+	if r.Level == slog.LevelWarn {
+		if r.Level = h.levelOfWarning(r); !h.Enabled(ctx, r.Level) {
 			return nil
 		}
 	}
 	return h.Handler.Handle(ctx, r)
 }
 
-func (h dedupHandler) isRepeatedWarning(r slog.Record) bool {
+func (h dedupHandler) levelOfWarning(r slog.Record) slog.Level {
 	var cause error
 	partition := false
 	for a := range r.Attrs {
@@ -55,13 +55,21 @@ func (h dedupHandler) isRepeatedWarning(r slog.Record) bool {
 		switch err, _ := a.Value.Any().(error); {
 		case errors.Is(err, objstore.ErrAccess), errors.Is(err, objstore.ErrNoBucket):
 			cause = objstore.ErrAccess
-		case objstore.IsRetriable(err), errors.Is(err, location.ErrClaimUncertain):
+		case objstore.IsRetriable(err):
 			cause = objstore.ErrUnavailable
+		case errors.Is(err, location.ErrClaimUncertain):
+			cause = location.ErrClaimUncertain
 		}
 	}
 	if !partition || cause == nil {
-		return false
+		return slog.LevelWarn
 	}
 	before, seen := h.last.Swap(cause, r.Time)
-	return seen && r.Time.Sub(before.(time.Time)) < suppressionWindow
+	switch {
+	case seen && r.Time.Sub(before.(time.Time)) < suppressionWindow:
+		return slog.LevelDebug
+	case errors.Is(cause, location.ErrClaimUncertain): // the task only waits; tiering/location warns if renewals fail
+		return slog.LevelInfo
+	}
+	return slog.LevelWarn
 }

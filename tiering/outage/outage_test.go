@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"strandline/tiering/location"
 	"strandline/tiering/objstore"
 )
 
@@ -33,4 +34,13 @@ func TestOnlyRepeatsOfAnOutageAreLeftOut(t *testing.T) {
 		time.Sleep(suppressionWindow)
 		require.Equal(t, 1, lines(l.Warn, "partition", objstore.ErrUnavailable))
 	})
+}
+
+func TestAWaitForTheClaimIsNoWarningAndHidesNone(t *testing.T) {
+	var out strings.Builder
+	l := Logger(slog.New(slog.NewTextHandler(&out, nil)))
+	l.Warn("waits", "partition", 0, "error", location.ErrClaimUncertain)
+	l.Warn("fails", "partition", 0, "error", &objstore.Error{Class: objstore.ErrUnavailable})
+	require.Contains(t, out.String(), "INFO msg=waits")
+	require.Contains(t, out.String(), "WARN msg=fails")
 }

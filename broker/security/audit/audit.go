@@ -32,8 +32,8 @@ const (
 
 // Log is the audit log. Nil logs nothing.
 type Log struct {
-	logger                                                         *slog.Logger
-	login, loginFailed, change, lifting, verify, denied, wouldDeny eventKind
+	logger                                                                 *slog.Logger
+	login, loginFailed, hungUp, change, lifting, verify, denied, wouldDeny eventKind
 }
 
 // eventKind is one kind of audit line, with its rate limit.
@@ -71,6 +71,7 @@ func New(logger *slog.Logger, reg prometheus.Registerer) *Log {
 		logger:      logger,
 		login:       of("login", "client logged in", "node logged in", slog.LevelInfo, linesPerWindowMax),
 		loginFailed: of("login_failed", "login failed", "", slog.LevelWarn, linesPerWindowMax),
+		hungUp:      of("login_failed", "login failed", "", slog.LevelInfo, linesPerWindowMax),
 		change:      of("change", "client requested a change", "node requested a change", slog.LevelInfo, changeLinesPerWindowMax),
 		lifting:     of("change", "client requested a change", "node requested a change", slog.LevelInfo, changeLinesPerWindowMax),
 		verify:      of("verify", "client began a verification of the object store", "", slog.LevelInfo, linesPerWindowMax),
@@ -87,6 +88,13 @@ func (l *Log) Login(c Caller, mechanism string, err error) {
 		l.write(&l.login, c, c.dedupKey(mechanism, c.Listener), "mechanism", mechanism)
 	default:
 		l.write(&l.loginFailed, c, c.dedupKey(mechanism, err.Error()), "mechanism", mechanism, "error", err.Error())
+	}
+}
+
+// LoginHungUp records a node's login that failed only because the connection was closed, as during a stop.
+func (l *Log) LoginHungUp(c Caller, mechanism string, err error) {
+	if l != nil {
+		l.write(&l.hungUp, c, c.dedupKey(mechanism, err.Error()), "mechanism", mechanism, "error", err.Error())
 	}
 }
 

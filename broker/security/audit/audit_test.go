@@ -3,6 +3,7 @@ package audit
 import (
 	"bytes"
 	"errors"
+	"io"
 	"log/slog"
 	"strconv"
 	"strings"
@@ -50,4 +51,11 @@ func TestAFloodOfChangesHidesNoLifting(t *testing.T) {
 		log.Lifting(Caller{}, "AlterConfigs", "t", "NONE")
 		require.Contains(t, out.String(), "audit=change")
 	})
+}
+
+func TestANodeThatHangsUpIsAuditedWithoutAWarning(t *testing.T) {
+	var out bytes.Buffer
+	log := New(slog.New(slog.NewTextHandler(&out, nil)), prometheus.NewRegistry())
+	log.LoginHungUp(Caller{Node: true}, "PLAIN", io.EOF)
+	require.Regexp(t, "INFO .* audit=login_failed", out.String())
 }

@@ -160,6 +160,9 @@ func (s Config) loginError(address string, message []byte, cause error) *Refused
 	if name == mskiam.Mechanism {
 		secrets = mskiam.Secrets(message)
 		remedy = "check that the AWS credentials are current, and that their IAM policy allows kafka-cluster:Connect"
+		if region := mskiam.Region(message); region != "" {
+			remedy += "; the login was signed for the region " + region + ", from the host name or else AWS_REGION"
+		}
 		refused.Temporary = mskiam.IsThrottled(reason) || errors.As(cause, new(mskiam.TemporaryError))
 	}
 	if refused.Temporary {

@@ -111,3 +111,15 @@ func Secrets(message []byte) (secrets []string) {
 // IsThrottled reports whether MSK refused a login only because too many arrived in that second.
 // It gives this the error code of a wrong login, so only the words of its reason tell them apart.
 func IsThrottled(reason string) bool { return strings.Contains(reason, "Too many connects") }
+
+// Region returns the region that a login's message is signed for, or "" if there is no message.
+func Region(message []byte) string {
+	var fields map[string]string
+	_ = json.Unmarshal(message, &fields) // Authenticate made it
+
+	scope := strings.Split(fields["x-amz-credential"], "/") // key, date, region, service, terminator
+	if len(scope) < 5 {
+		return ""
+	}
+	return scope[len(scope)-3]
+}

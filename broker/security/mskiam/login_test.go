@@ -220,3 +220,14 @@ func TestOnlyARegionNamesTheHostOfSTS(t *testing.T) {
 		require.Equal(t, valid, err == nil, region)
 	}
 }
+
+func TestRegionIsThatOfTheSignature(t *testing.T) {
+	newAccount(t, "ann")
+	t.Setenv("AWS_REGION", "eu-north-1")
+	l, err := newLogin(t, "", nil)
+	require.NoError(t, err)
+	_, message, err := l.Authenticate(t.Context(), host+":9098")
+	require.NoError(t, err)
+	require.Equal(t, "eu-north-1", Region(message))
+	require.Empty(t, Region(nil))
+}

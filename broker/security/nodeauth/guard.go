@@ -46,7 +46,12 @@ func (a *Auth) guard(listener string) peer.Guard {
 		NodesOnly: b.Secured() && slices.Contains(b.ControllerListeners, listener),
 	}
 	g.Audit = func(at peer.AuthAttempt) {
-		a.cfg.Audit.Login(audit.Caller{Principal: at.Principal, Remote: at.Remote, Listener: listener, Node: true}, at.Mechanism, at.Err)
+		caller := audit.Caller{Principal: at.Principal, Remote: at.Remote, Listener: listener, Node: true}
+		if peer.IsHangUp(at.Err) {
+			a.cfg.Audit.LoginHungUp(caller, at.Mechanism, at.Err)
+			return
+		}
+		a.cfg.Audit.Login(caller, at.Mechanism, at.Err)
 	}
 	if store := a.cfg.Keys(listener); store != nil {
 		g.TLS = func(ctx context.Context, raw net.Conn) (net.Conn, string, error) {

@@ -40,10 +40,15 @@ func (l *Log) loadSegments(bases []cluster.Offset) (err error) {
 		if !errors.Is(err, segment.ErrNeedsRecovery) {
 			return err
 		}
-		if !errors.Is(err, errUncleanShutdown) {
-			l.logger().Warn("segment is recovered", "base", bases[i], "error", err)
-		}
+		cause := err
 		s, last, err := l.recoverSegment(bases, i, segs)
+		switch {
+		case errors.Is(cause, errUncleanShutdown):
+		case err == nil && i+1 == len(bases) && l.wasClosedInAHurry(s.Next()):
+			l.logger().Info("segment is recovered", "base", bases[i], "error", cause)
+		default:
+			l.logger().Warn("segment is recovered", "base", bases[i], "error", cause)
+		}
 		if err != nil {
 			return err
 		}
@@ -68,6 +73,12 @@ func (l *Log) loadSegments(bases []cluster.Offset) (err error) {
 	// directory is durable.
 	l.mu.folderBehind = recovered || !l.config.CleanStop || !l.hasEndSnapshot(segs[len(segs)-1].Next())
 	return nil
+}
+
+// wasClosedInAHurry reports whether a log has all its synced records, but not the snapshot that Close(true) writes
+// after the indexes. A stop that runs out of time leaves it so.
+func (l *Log) wasClosedInAHurry(end cluster.Offset) bool {
+	return end == l.durableBelow() && !slices.Contains(l.snapshotOffsets(), end)
 }
 
 // errUncleanShutdown is the cause given for recovering a segment only because the stop was unclean.
