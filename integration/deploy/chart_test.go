@@ -155,6 +155,19 @@ func TestChartEmptyKeys(t *testing.T) {
 	require.Equal(t, chartRender(t, "strandline", fmt.Sprintf(used, ", superUsers: []", "", "", "", "")), chartRender(t, "strandline", inner))
 }
 
+// An empty text or switch has its default, unless the schema refuses it as required.
+func TestChartEmptyTextsAndSwitches(t *testing.T) {
+	t.Parallel()
+	const used = `{security: {enabled: true%s}, external: {type: LoadBalancer%s}, monitoring: {rules: true%s}%s}`
+	empty := fmt.Sprintf(used, ", secretName: ", ", allowInsecure: , domain: , firstNodePort: , loadBalancerClass: ",
+		", serviceMonitor: , clientSecretName: ", `,
+  image: {tag: , pullPolicy: }, store: {url: , region: , endpoint: , secretName: },
+  volume: {storageClass: }, zones: {lookup: , required: }, serviceAccount: {create: , name: },
+  schemaRegistry: {enabled: }, upgrade: {overrideReason: }, priorityClassName: `)
+	require.Equal(t, chartRender(t, "strandline", fmt.Sprintf(used, "", "", "", "")), chartRender(t, "strandline", empty))
+	require.NotEqual(t, chartRender(t, "strandline", "{}"), chartRender(t, "strandline", "zones: {lookup: false}"))
+}
+
 func TestChartOnOpenShift(t *testing.T) {
 	t.Parallel()
 	advice := regexp.MustCompile(`(?m)^# +(podSecurityContext: .*)`).FindStringSubmatch(repoText(t, chartDir+"/values.yaml"))

@@ -11,7 +11,7 @@ values.yaml, which a template cannot read. TestChartEmptyKeys compares the two.
 {{- $_ := set $.Values $key $default -}}
 {{- else -}}
 {{- range $inner, $innerDefault := $default -}}
-{{- if and (kindIs "invalid" (index $value $inner)) (has (kindOf $innerDefault) (list "map" "slice")) -}}
+{{- if kindIs "invalid" (index $value $inner) -}}
 {{- $_ := set $value $inner $innerDefault -}}
 {{- end -}}
 {{- end -}}
