@@ -89,8 +89,11 @@ func (c *Flags) Connect(ctx context.Context, opts ...kgo.Opt) (context.Context, 
 // Failure returns the cause of an abort, or nil. Call it before Shutdown.
 func (conn *Connection) Failure() error { return context.Cause(conn.Life) }
 
-// LastDialError returns the error of the latest attempt to reach a broker, or nil.
-func (conn *Connection) LastDialError() error { return *cmp.Or(conn.dialErr.Load(), new(error)) }
+// LastDialError returns the error of the latest attempt to reach a broker, or nil. Reaching a lone broker at
+// its bootstrap address does not hide a failure at its advertised one.
+func (conn *Connection) LastDialError() error {
+	return cmp.Or(*cmp.Or(conn.dialErr.Load(), new(error)), conn.Flags.brokers.loneBrokerError())
+}
 
 func (conn *Connection) Shutdown() {
 	defer time.AfterFunc(closeGrace, func() { conn.Abort(nil) }).Stop()
@@ -103,7 +106,14 @@ func (conn *Connection) Shutdown() {
 // cluster on this machine.
 func (conn *Connection) dial(ctx context.Context, _, address string) (_ net.Conn, err error) {
 	c := conn.Flags
+	advertised := c.isOnlyAdvertised(address)
+	if advertised && !c.brokers.hasSeveralBrokers() { // if packets are dropped, this attempt outlasts the command
+		c.brokers.recordFirstAttempt(address, &advertisedError{clientauth.DialError(address, errSilent), address})
+	}
 	defer func(request context.Context) {
+		if err != nil && advertised {
+			err = &advertisedError{err, address}
+		}
 		if request.Err() == nil {
 			conn.dialErr.Store(new(err))
 		}

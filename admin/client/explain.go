@@ -48,6 +48,9 @@ func DescribeError(err error) string {
 	if said := (*ExplainedError)(nil); errors.As(err, &said) {
 		return err.Error()
 	}
+	if advertised, ok := errors.AsType[*advertisedError](FirstBrokerError(err)); ok {
+		return advertised.describe()
+	}
 	if dns := (*net.DNSError)(nil); errors.As(err, &dns) {
 		if dns.IsTimeout {
 			return fmt.Sprintf("no address is known for host %q: the name server did not answer in time", dns.Name)

@@ -168,8 +168,13 @@ func (c *Flags) WithConn(ctx context.Context, do func(context.Context, *Connecti
 		}
 		if last || time.Since(began)+RetryPause > c.Timeout || !Pause(ctx, RetryPause) {
 			if dial, ok := errors.AsType[*net.OpError](FirstBrokerError(err)); ok {
-				return &ExplainedError{Err: fmt.Errorf("%s: the broker at %v does not answer (%w), and no other has taken over; see `strandline cluster status`",
-					kerr.BrokerNotAvailable.Message, dial.Addr, dial.Err)}
+				remedy := "see `strandline cluster status`"
+				if errors.As(FirstBrokerError(err), new(*advertisedError)) {
+					remedy += ", and " + advertisedRemedy
+				}
+				return &ExplainedError{Err: fmt.Errorf(
+					"%s: the broker at %v does not answer (%w), and no other has taken over; %s",
+					kerr.BrokerNotAvailable.Message, dial.Addr, dial.Err, remedy)}
 			}
 			return err
 		}

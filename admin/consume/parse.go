@@ -39,16 +39,15 @@ type savedHeader struct {
 }
 
 // ParseJSONRecord is the inverse of NewJSONRecord, for records that were not decoded. text is one valid JSON object.
-// It needs a partition and a value; without a timestamp, the record's is zero. An unknown field is an error, since it may be misspelt.
+// It needs a value. An absent partition becomes -1, and an absent timestamp zero.
+// An unknown field is an error, since it may be misspelt.
 func ParseJSONRecord(text []byte) (kgo.Record, error) {
 	var s savedRecord
 	if err := json.Unmarshal(text, &s, json.RejectUnknownMembers(true)); err != nil {
 		return kgo.Record{}, explainFieldError(err)
 	}
 	switch {
-	case s.Partition == nil:
-		return kgo.Record{}, errors.New(`"partition" is missing`)
-	case *s.Partition < 0:
+	case s.Partition != nil && *s.Partition < 0:
 		return kgo.Record{}, fmt.Errorf(`"partition" is %d, and cannot be negative`, *s.Partition)
 	case s.Value == nil:
 		return kgo.Record{}, errors.New(`"value" is missing; a tombstone has "value":null`)
@@ -57,7 +56,10 @@ func ParseJSONRecord(text []byte) (kgo.Record, error) {
 	}
 	key, keyErr := bytesOf("key", s.Key, s.KeyBase64)
 	value, valueErr := bytesOf("value", s.Value, s.ValueBase64)
-	r := kgo.Record{Partition: *s.Partition, Key: key, Value: value}
+	r := kgo.Record{Partition: -1, Key: key, Value: value}
+	if s.Partition != nil {
+		r.Partition = *s.Partition
+	}
 	if s.Timestamp != nil {
 		r.Timestamp = time.UnixMilli(*s.Timestamp)
 	}

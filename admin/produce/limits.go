@@ -29,6 +29,8 @@ const (
 
 // TopicLimits holds the topic settings that decide whether a batch is accepted. A size of 0 means unknown.
 type TopicLimits struct {
+	Missing bool // the topic does not exist yet
+
 	compacted                  bool
 	messageBytes, segmentBytes int
 	timestamps                 timestampRules
@@ -37,20 +39,21 @@ type TopicLimits struct {
 // FetchTopicLimits reads the topic's settings. For a topic that the first record will
 // create, it reads a broker's defaults.
 func FetchTopicLimits(ctx context.Context, c *client.Flags, topic string) (limits TopicLimits, err error) {
-	err = c.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) error {
-		described, err := adm.DescribeTopicConfigs(ctx, topic)
-		if err != nil {
+	err = c.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {
+		described, err := conn.TopicConfigsIfAllowed(ctx, topic)
+		missing := errors.Is(err, kerr.UnknownTopicOrPartition)
+		if err != nil && !missing {
 			return err
 		}
-		r, _ := described.On(topic, nil)
-		if errors.Is(r.Err, kerr.UnknownTopicOrPartition) {
-			meta, err := adm.BrokerMetadata(ctx)
-			if err != nil || len(meta.Brokers) == 0 {
+		if missing && !conn.DeniesBrokerConfigs(ctx) {
+			meta, err := conn.Admin().BrokerMetadata(ctx)
+			if err != nil {
 				return err
 			}
-			described = brokerDefaults(ctx, adm, meta.Brokers)
+			described = brokerDefaults(ctx, conn.Admin(), meta.Brokers)
 		}
 		limits = limitsOf(described)
+		limits.Missing = missing
 		return nil
 	})
 	if errors.As(err, new(*kerr.Error)) {

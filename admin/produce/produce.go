@@ -1,11 +1,13 @@
 package produce
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -90,4 +92,25 @@ func AddAdviceToError(topic string, partition int32, recordLabel string, cause e
 		return fmt.Errorf("producing to %s: %w", topic, cause)
 	}
 	return nil
+}
+
+// ExplainMissingTopic returns the policy's reason if that kept a write from creating its topic, and otherwise cause.
+// A Metadata response has no room for the reason, so it comes from a creation that only validates.
+func ExplainMissingTopic(ctx context.Context, c *client.Flags, topic string, cause error) error {
+	if !errors.Is(cause, kerr.UnknownTopicOrPartition) && !errors.Is(cause, kerr.RequestTimedOut) {
+		return cause
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.WaitNoticeDelay())
+	defer cancel()
+	var answers kadm.CreateTopicResponses
+	err := c.WithConn(ctx, func(request context.Context, conn *client.Connection) (err error) {
+		defer context.AfterFunc(ctx, func() { conn.Abort(nil) })() // kgo's handshake ignores the context
+		answers, err = conn.Admin().ValidateCreateTopics(request, -1, -1, nil, topic)
+		return err
+	})
+	if err != nil || !errors.Is(answers[topic].Err, kerr.PolicyViolation) {
+		return cause
+	}
+	return client.KafkaErrorf(kerr.PolicyViolation, "there is no topic %s, and it cannot be created automatically: %s",
+		output.SafeName(topic), answers[topic].ErrMessage)
 }

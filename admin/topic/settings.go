@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"strandline/admin/client"
+	"strandline/admin/usage"
 	"strandline/metadata/config"
 )
 
@@ -84,7 +85,7 @@ func (s Settings) Losses(name string, change Change) (losses []string) {
 	before := config.EffectiveRetention(l)
 	for _, pair := range change.Set {
 		key, value, _ := strings.Cut(pair, "=")
-		l.Topic[key] = value
+		l.Topic[key] = usage.ConfigValue(key, value)
 	}
 	for _, key := range change.Reset {
 		delete(l.Topic, key)

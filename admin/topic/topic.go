@@ -27,7 +27,7 @@ func parseKeyValuePairs(pairs []string) (map[string]*string, error) {
 		if !ok || k == "" {
 			return nil, usage.Errorf("--config %s: want k=v", p)
 		}
-		m[k] = &v
+		m[k] = new(usage.ConfigValue(k, v))
 	}
 	return m, nil
 }

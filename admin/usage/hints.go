@@ -55,13 +55,13 @@ func closestMatch(word string, candidates []string) string {
 // AsCommandGroup sets up a command that only groups subcommands. Run alone, it prints its
 // help.
 func AsCommandGroup(cmd *cobra.Command) *cobra.Command {
-	cmd.Args = cobra.ArbitraryArgs
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		if len(args) > 0 {
 			return unknownCommand(cmd, args[0])
 		}
-		return cmd.Help()
+		return nil
 	}
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
 	return cmd
 }
 
@@ -73,22 +73,28 @@ func unknownCommand(parent *cobra.Command, name string) error {
 		}
 	}
 	hint := ""
-	if near := closestMatch(name, names); near != "" {
+	if parent.Name() == "topic" && (name == "consume" || name == "produce") { // as rpk has them
+		hint = " (did you mean `" + parent.Root().Name() + " " + name + "`?)"
+	} else if near := closestMatch(name, names); near != "" {
 		hint = " (did you mean `" + parent.CommandPath() + " " + near + "`?)"
 	}
 	return Errorf("unknown command %q for `%s`%s; `%s --help` lists them", name, parent.CommandPath(), hint, parent.CommandPath())
 }
 
-// kafkaFlags maps flags of Apache Kafka's tools to their equivalents here.
+// kafkaFlags maps flags of Apache Kafka's tools and of rpk to their equivalents here.
 var kafkaFlags = map[string]string{
 	"from-beginning": "offset beginning", "max-messages": "count", "broker-list": "bootstrap-server",
 	"consumer.config": "command-config", "producer.config": "command-config",
 	"to-earliest": "to earliest", "to-latest": "to latest", "to-offset": "to",
 	"duration-filter": "older-than", "max-transaction-timeout": "older-than", "transactional-id-pattern": "pattern", "json": "output json",
+	"brokers": "bootstrap-server", "num": "count", "replicas": "replication-factor", "topic-config": "config",
 }
 
 // ExplainFlagError turns a flag error into a usage error with a hint. Root commands pass it to cobra's SetFlagErrorFunc.
 func ExplainFlagError(cmd *cobra.Command, err error) error {
+	if cmd.HasSubCommands() && cmd.Flags().NArg() > 0 { // the flag was meant for a subcommand that does not exist
+		return unknownCommand(cmd, cmd.Flags().Arg(0))
+	}
 	hint := ""
 	if unknown := (*pflag.NotExistError)(nil); errors.As(err, &unknown) {
 		hint = UnknownFlagHint(cmd, unknown.GetSpecifiedName())

@@ -79,9 +79,9 @@ func signalContext() context.Context {
 	return ctx
 }
 
-const rootHelp = `A Kafka-protocol log service with a tier on object storage.
+const rootSummary = "A Kafka-protocol log service with a tier on object storage"
 
-Client commands read these keys from --command-config, in UTF-8 or UTF-16:
+const clientKeysHelp = `Client commands read these keys from --command-config, in UTF-8 or UTF-16:
 
   all      bootstrap.servers, client.id, client.rack, request.timeout.ms,
            default.api.timeout.ms (as --timeout), connections.max.idle.ms,
@@ -114,14 +114,15 @@ const rootExample = `  strandline server --dev
 func newRootCommand() *cobra.Command {
 	root := usage.AsCommandGroup(&cobra.Command{
 		Use:           "strandline",
-		Short:         "A Kafka-protocol log service with a tier on object storage",
-		Long:          rootHelp,
+		Short:         rootSummary,
+		Long:          rootSummary + ".\n\n" + clientKeysHelp,
 		Example:       rootExample,
 		Version:       versionText(),
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	})
 	root.SetVersionTemplate("strandline {{.Version}}\n")
+	listCommandsFirst(root)
 	root.SetOut(output.Stdout)
 	root.SetErr(output.Stderr)
 	root.SetFlagErrorFunc(usage.ExplainFlagError)
@@ -135,4 +136,16 @@ func newRootCommand() *cobra.Command {
 		usage.AsCommandGroup(completion).Short = "Print the completion script for bash, zsh, fish or powershell"
 	}
 	return root
+}
+
+// listCommandsFirst makes the root's help print the client keys last. Cobra would print them before the commands.
+func listCommandsFirst(root *cobra.Command) {
+	usual := root.HelpFunc()
+	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
+		if cmd != root {
+			usual(cmd, args)
+			return
+		}
+		root.Printf("%s.\n\n%s\n%s\n", rootSummary, root.UsageString(), clientKeysHelp)
+	})
 }

@@ -86,7 +86,7 @@ func parseConfigChanges(op kadm.IncrementalOp, args []string) (changes []kadm.Al
 		}
 		change := kadm.AlterConfig{Op: op, Name: key}
 		if hasValue {
-			change.Value = &value
+			change.Value = new(usage.ConfigValue(key, value))
 		}
 		changes = append(changes, change)
 	}

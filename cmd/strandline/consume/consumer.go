@@ -69,7 +69,7 @@ func (c *consumer) probeWhileIdle(f *consumeFlags) {
 
 // readsAttachedTopic reports whether the topic is known to be served from another cluster's object store.
 func (c *consumer) readsAttachedTopic(ctx context.Context) bool {
-	described, err := kadm.NewClient(c.Client).DescribeTopicConfigs(ctx, c.topic)
+	described, err := c.TopicConfigsIfAllowed(ctx, c.topic)
 	return err == nil && len(described) == 1 && slices.ContainsFunc(described[0].Configs, func(k kadm.Config) bool { return k.Key == config.AttachModeKey && k.Value != nil })
 }
 

@@ -48,16 +48,37 @@ func (p *produceFlags) jsonOptions(refuse func(error)) []kgo.Opt {
 	return []kgo.Opt{
 		// The client library counts this timeout from a record's timestamp, so old records would fail at once. The watchdog remains.
 		kgo.RecordDeliveryTimeout(0),
-		kgo.RecordPartitioner(kgo.BasicConsistentPartitioner(func(string) func(*kgo.Record, int) int {
-			return func(r *kgo.Record, n int) int {
-				p.partitionCount.Store(int64(n))
-				if err := p.checkPartition(r); err != nil {
-					refuse(err)
-				}
-				return int(r.Partition)
-			}
-		})),
+		kgo.RecordPartitioner(jsonPartitioner{flags: p, refuse: refuse}),
 	}
+}
+
+// jsonPartitioner keeps a record's partition. It places a record without one as the lines of text input are placed.
+type jsonPartitioner struct {
+	kgo.TopicBackupPartitioner // the client library's default; ForTopic sets it
+
+	flags  *produceFlags
+	refuse func(error)
+}
+
+func (j jsonPartitioner) ForTopic(topic string) kgo.TopicPartitioner {
+	usual := kgo.UniformBytesPartitioner(64<<10, true, true, nil)
+	j.TopicBackupPartitioner = usual.ForTopic(topic).(kgo.TopicBackupPartitioner)
+	return j
+}
+
+func (j jsonPartitioner) RequiresConsistency(r *kgo.Record) bool {
+	return r.Partition >= 0 || j.TopicBackupPartitioner.RequiresConsistency(r)
+}
+
+func (j jsonPartitioner) PartitionByBackup(r *kgo.Record, n int, backup kgo.TopicBackupIter) int {
+	if r.Partition < 0 {
+		return j.TopicBackupPartitioner.PartitionByBackup(r, n, backup)
+	}
+	j.flags.partitionCount.Store(int64(n))
+	if err := j.flags.checkPartition(r); err != nil {
+		j.refuse(err)
+	}
+	return int(r.Partition)
 }
 
 // checkPartition returns an error if the topic is known to lack the record's partition.

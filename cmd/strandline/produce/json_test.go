@@ -63,7 +63,6 @@ func TestBadJSONNamesItsLineAndCause(t *testing.T) {
 		"{\"partition\":0,\"value\":\"M\xfcller\"}":                "not UTF-8",
 		`{"partition":0,"value":"\ud800"}`:                         "not valid JSON",
 		`{"partition":0,"value":"a","value":"b"}`:                  "duplicate",
-		`{"value":"v"}`:                                            `"partition" is missing`,
 		`{"partition":-1,"value":"v"}`:                             "negative",
 		`{"partition":"0","value":"v"}`:                            `"partition" is not a whole number`,
 		`{"partition":0}`:                                          `"value" is missing`,

@@ -45,8 +45,9 @@ names other text. It stops at the first line that does not fit the schema.
 
 With --input json, the input is the output of consume -o json, without --decode.
 Records keep their partitions, order, timestamps, keys, values and headers, and
-get new offsets. Each needs "partition" and "value". The command stops at the
-first record that is bad, or whose partition the topic lacks.
+get new offsets. Only "value" is needed; without "partition", the key chooses one.
+The command stops at the first record that is bad, or whose partition the topic
+lacks.
 
   strandline produce orders-restored --input json < orders.jsonl
 
@@ -72,7 +73,7 @@ type produceFlags struct {
 	throttled    atomic.Bool  // a broker has throttled this client because of a quota
 	keyless      atomic.Int64 // the first line that was sent without a key, or 0
 	unacked      unackedLines
-	// partitionCount is the topic's, once the first JSON record was sent, and 0 before.
+	// partitionCount is the topic's, once the first JSON record with a partition was sent, and 0 before.
 	partitionCount atomic.Int64
 }
 
@@ -148,6 +149,9 @@ func (p *produceFlags) run(ctx context.Context, topic string, in *os.File) (err 
 	if err != nil {
 		return err
 	}
+	if limits.Missing {
+		defer func() { err = ops.ExplainMissingTopic(context.WithoutCancel(ctx), p.Flags, topic, err) }()
+	}
 	opts = append(opts, kgo.WithHooks(p), client.AllowZoneRouting(), kgo.AllowAutoTopicCreation(), kgo.ProducerBatchMaxBytes(int32(limits.ClientBatchLimit())))
 	if p.input == jsonInput {
 		opts = append(opts, p.jsonOptions(fail)...)
@@ -187,8 +191,9 @@ func (p *produceFlags) run(ctx context.Context, topic string, in *os.File) (err 
 			}
 			p.unacked.add(line)
 			p.sent.Add(1)
+			namesPartition := p.input == jsonInput && r.Partition >= 0
 			conn.Produce(ctx, r, acknowledged)
-			if p.input == jsonInput && p.partitionCount.Load() == 0 {
+			if namesPartition && p.partitionCount.Load() == 0 {
 				_ = conn.Flush(ctx) // learn the partition count before the next record; ctx has any error
 			}
 		})

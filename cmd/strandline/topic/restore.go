@@ -137,7 +137,7 @@ func (f *restoreFlags) parseSettings() error {
 		if !ok {
 			return usage.Errorf("--config %s: want KEY=VALUE", output.ShellQuote(pair))
 		}
-		f.request.Configs[key] = value
+		f.request.Configs[key] = usage.ConfigValue(key, value)
 	}
 	return nil
 }

@@ -35,6 +35,8 @@ type topicFlags struct {
 	long        bool
 }
 
+const configFlagHelp = "topic setting as `KEY=VALUE`, such as retention.ms=7d or retention.bytes=10GiB; repeatable"
+
 func Command(c *client.Flags) *cobra.Command {
 	f := &topicFlags{Flags: c}
 	cmd := usage.AsCommandGroup(&cobra.Command{Use: "topic", Short: "Create, list, describe, alter, trim, restore and delete topics"})
@@ -47,7 +49,7 @@ func Command(c *client.Flags) *cobra.Command {
 	}
 	create.Flags().Int32Var(&f.partitions, "partitions", -1, "number of partitions (-1: the broker's default)")
 	create.Flags().Int16Var(&f.replication, "replication-factor", -1, "number of replicas (-1: the cluster's default)")
-	create.Flags().StringArrayVar(&f.configs, "config", nil, "topic setting as `KEY=VALUE`; repeatable")
+	create.Flags().StringArrayVar(&f.configs, "config", nil, configFlagHelp)
 	create.Flags().BoolVar(&f.ifNotExists, "if-not-exists", false, "succeed if the topic exists, and leave it as it is; the JSON field created is then false")
 	list := &cobra.Command{
 		Use: "list", Short: "List the topics with their partitions and sizes", Args: usage.ExactArgs(0, "no argument"),
@@ -79,7 +81,7 @@ func Command(c *client.Flags) *cobra.Command {
 	alter.Flags().BoolVar(&f.noWait, "no-wait", false, "return once the copying of replicas has started")
 	alter.Flags().StringVar(&f.rate, "rate", "", "the most `BYTES` a second, such as 20MiB, that each broker copies for the new replicas; 0 lifts the limit of running copies (default: no limit)")
 	alter.Flags().Int32Var(&f.partitions, "partitions", -1, "new number of partitions; it can only grow")
-	alter.Flags().StringArrayVar(&f.configs, "config", nil, "topic setting as `KEY=VALUE`; repeatable")
+	alter.Flags().StringArrayVar(&f.configs, "config", nil, configFlagHelp)
 	alter.Flags().StringArrayVar(&f.delete, "delete-config", nil, "reset this `KEY` to its default; repeatable")
 	del := &cobra.Command{
 		Use: "delete NAME", Short: "Delete a topic and its objects in the tier", Args: usage.ExactArgs(1, "one topic name"),

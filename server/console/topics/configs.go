@@ -141,7 +141,7 @@ func parseChange(form url.Values) (change topic.Change, err error) {
 		case value == "":
 			change.Reset = append(change.Reset, key)
 		default:
-			change.Set = append(change.Set, key+"="+value)
+			change.Set = append(change.Set, key+"="+usage.ConfigValue(key, value))
 		}
 	}
 	slices.Sort(change.Set)

@@ -1,0 +1,81 @@
+package process
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/integration/kit"
+	"strandline/metadata/config"
+)
+
+func TestCommandsMeetHabits(t *testing.T) {
+	t.Parallel()
+	s := shell{kit.Start(t, map[string]string{"topic.policy.name.pattern": "[a-z]+"}), t}
+	run := func(stdin, line string) string { return s.does(stdin, strings.Fields(line)...) }
+
+	require.Regexp(t, `(?s)Available Commands:.*bootstrap.servers`, run("", "--help"))
+	require.NotContains(t, run("", "topic --help"), "Client commands read")
+	s.fails(2, "", strings.Fields("topic list --brokers a"), "did you mean --bootstrap-server?")
+	for _, line := range []string{"topic consume t", "topic consume t -n 1", "topic consume t -o start"} {
+		s.fails(2, "", strings.Fields(line), "did you mean `strandline consume`?")
+	}
+
+	run("", "topic create t --partitions 8 --config retention.ms=8d")
+	run("", "topic alter t --config retention.bytes=10GiB")
+	require.Contains(t, run("", "topic describe t -o json"), "691200000")
+	require.Contains(t, run("", "topic describe t -o json"), "10737418240")
+	run("", "cluster config set log.retention.ms=9d")
+	require.Contains(t, run("", "cluster config list"), "777600000")
+	run("", "group alter g --config share.retry.backoff.ms=2s")
+
+	run("a=text", "produce t --key-separator =")
+	run(`{"key":"a","value":"json"} {"value":"any"} {"partition":7,"key":"a","value":"own"}`, "produce t --input json")
+	records := run("", `consume t --exit-at-end --format %p:%v\n`)
+	for _, want := range []string{"4:text", "4:json", ":any", "7:own"} {
+		require.Contains(t, records, want)
+	}
+
+	s.fails(1, "x", strings.Fields("produce UPPER --timeout 3s"), "POLICY_VIOLATION", "topic.policy.name.pattern")
+}
+
+func TestVerifySkipsOldObjects(t *testing.T) {
+	t.Parallel()
+	s := shell{kit.Start(t, nil), t}
+	s.does("", "topic", "create", "t", "--config", "remote.storage.enable=true")
+	s.does("x", "produce", "t")
+	s.does("", "tier", "flush", "t")
+	require.NotContains(t, s.does("", "tier", "verify", "--newer-than", "1d"), "Skipped")
+	require.Contains(t, s.does("", "tier", "verify", "--newer-than", "1ms"), "Skipped 1 older object.")
+}
+
+func TestCommandsNameTheAddressesOfTheirListener(t *testing.T) {
+	t.Parallel()
+	first, second, mapped, closed := kit.FreeAddr(t), kit.FreeAddr(t), kit.FreeAddr(t), kit.FreeAddr(t)
+	listeners := "PLAINTEXT://" + first + ",SECOND://" + second + ",MAPPED://"
+	s := shell{kit.Start(t, map[string]string{
+		"listeners":                      listeners + mapped,
+		"advertised.listeners":           listeners + closed,
+		"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,SECOND:PLAINTEXT,MAPPED:PLAINTEXT",
+	}), t}
+	s.does("x", "produce", "t")
+	require.Contains(t, s.does("", "cluster", "status", "--check", "-b", second), second)
+	for _, line := range []string{"topic create u", "consume t --exit-at-end", "produce t"} {
+		s.fails(1, "x", strings.Fields(line+" --timeout 2s -b "+mapped), "advertised address "+closed)
+	}
+}
+
+func TestProduceAsksForNoConfigsThatAreDenied(t *testing.T) {
+	t.Parallel()
+	s := shell{kit.Start(t, map[string]string{
+		"authorizer.class.name": config.StandardAuthorizer,
+		"super.users":           "User:ANONYMOUS",
+	}), t}
+	s.does("", strings.Fields("acl grant --principal ANONYMOUS --operation Create,Write --topic t")...)
+	s.Set("super.users", "User:other")
+	s.Restart(false)
+	s.does("creates the topic", "produce", "t")
+	s.does("finds the topic", "produce", "t")
+	require.NotContains(t, s.Log(), "DescribeConfigs")
+}
