@@ -81,7 +81,7 @@ func (m *Mesh) refuse(c net.Conn, g *Guard, cause error) {
 }
 
 func (m *Mesh) logRefusal(c net.Conn, g *Guard, cause error) {
-	if IsHangUp(cause) {
+	if IsHangUp(cause) { // a node that stops, or a port check such as a health probe
 		return
 	}
 	m.warn(m.acceptLog, "refused a connection to a listener for nodes", "listener", g.Listener, "remote", c.RemoteAddr().String(), "cause", cause.Error())

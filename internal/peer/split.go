@@ -140,9 +140,7 @@ func (s *splitListener) handshakeAndRoute(ctx context.Context, raw net.Conn) (se
 	switch {
 	case !stop():
 	case err != nil:
-		if !errors.Is(err, io.EOF) { // EOF is only a port check, such as a health probe
-			s.mesh.logRefusal(raw, &s.guard, err)
-		}
+		s.mesh.logRefusal(raw, &s.guard, err)
 	case first == nodeMagicByte:
 		return s.mesh.acceptNode(ctx, c, s.scope, &s.guard)
 	case s.guard.NodesOnly && first == tlsHandshakeByte:
