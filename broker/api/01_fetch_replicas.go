@@ -50,6 +50,15 @@ func (f *fetchState) redirectToRack(p *fetchPartition) bool {
 	return false
 }
 
+// readsNearby reports whether the consumer reads from this broker because they share a rack.
+func (f *fetchState) readsNearby(p *fetchPartition) bool {
+	self := &f.h.cfg.Broker
+	if f.call.from.Steered && p.topic.Bucket() {
+		return f.call.from.Zone == self.Rack
+	}
+	return self.RackAwareReads && f.req.Rack != "" && f.req.Rack == self.Rack
+}
+
 // preferredReplica returns the PreferredReadReplica of the fetch response.
 func (p *fetchPartition) preferredReplica() cluster.BrokerID {
 	if p.redirect == nil {

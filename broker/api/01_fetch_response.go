@@ -144,7 +144,7 @@ func (e *fetchEncoder) tryEncodePartitionData(index int32, p *fetchPartition) bo
 	}
 	e.bytesLen(size)
 	if hosted, ok := p.partition.(HostedPartition); ok && size > 0 {
-		hosted.Traffic().Out.Add(int64(size))
+		hosted.Traffic().CountRead(size, r.Tier, e.f.readsNearby(p))
 		e.f.meter.Count(traffic.Consume, p.topic.ID, size)
 	}
 	tier := wire.LocalTier

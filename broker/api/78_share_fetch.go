@@ -211,7 +211,7 @@ func (f *shareFetchState) writeResponse(out *wire.Out) (err error) {
 func (f *shareFetchState) encodeRecords(e *fetchEncoder, p *sharePartition) (err error) {
 	e.bytesLen(p.Bytes)
 	if p.Bytes > 0 {
-		p.Traffic.Out.Add(int64(p.Bytes))
+		p.Traffic.CountRead(p.Bytes, p.Tier, false)
 		f.meter.Count(traffic.Consume, p.Topic, p.Bytes)
 	}
 	tier := wire.LocalTier

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"strandline/broker/load"
 	"strandline/broker/storage/producerstate"
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
@@ -213,6 +214,7 @@ func (p *Partition) writeLocked(req AppendRequest, settings *config.Topic) (Appe
 		return AppendResult{}, false, p.handleLogError(err)
 	}
 	p.endVerifications(&req)
+	p.traffic.Load.Add(load.Written, len(req.Records))
 	return result, info.Rolled, nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"strandline/broker/load"
 	"strandline/broker/storage/locallog"
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
@@ -215,6 +216,9 @@ func (p *Partition) reconcileLogAndAppend(f Fetched) error {
 // the disk is full, because a higher log start offset frees space.
 func (p *Partition) writeFetched(f Fetched) error {
 	rolled, err := p.writeReplicated(f.Records, f.Boundaries)
+	if err == nil && p.role.Load().keepsUp(p.cfg.Self) {
+		p.traffic.Load.Add(load.Written, len(f.Records))
+	}
 	end, settings := p.log.EndOffset(), p.settings.Load()
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"strandline/broker/load"
 	"strandline/internal/cluster"
 	"strandline/internal/due"
 )
@@ -48,6 +49,9 @@ func (p *Partition) readForFollower(r *role, req ReadRequest) (ReadResult, error
 			result.Release()
 			result.Bytes, result.NextOffset = 0, req.Offset
 		}
+	}
+	if r.keepsUp(req.Replica) {
+		p.traffic.Load.Add(load.Replicated, result.Bytes)
 	}
 	// Send the segment boundaries. A follower that is catching up also gets the segment that contains its fetch offset,
 	// because it needs that segment's age.

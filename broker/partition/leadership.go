@@ -48,7 +48,7 @@ func (p *Partition) enterRole(l Leadership) (elected *role) {
 	switch {
 	case l.LeaderEpoch < old.LeaderEpoch, same && l.PartitionEpoch < old.PartitionEpoch:
 	case same && l.Leader == old.Leader && l.Leader != p.cfg.Self && l.Leader != cluster.NoBroker && l.Mirror == old.Mirror && l.Bucket == old.Bucket:
-		p.role.Store(&role{Leadership: l}) // the ISR is of no concern to a follower's waiters and periodic tasks
+		p.publishRole(&role{Leadership: l}) // the ISR is of no concern to a follower's waiters and periodic tasks
 	case l.Leader != p.cfg.Self:
 		p.setRole(&role{Leadership: l}, old.leading)
 	case same && continues:
@@ -150,7 +150,7 @@ func (p *Partition) setRole(r *role, failPendingAcks bool) {
 		}
 	}
 	p.refreshLogEndLocked(r)
-	p.role.Store(r)
+	p.publishRole(r)
 	p.wakeWaitersLocked()
 }
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 
+	"strandline/broker/load"
 	"strandline/broker/storage/producerstate"
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
@@ -109,6 +110,7 @@ func (w *MirrorWriter) Append(records []byte) (bytes int, err error) {
 		return 0, p.handleLogError(err)
 	}
 	p.traffic.In.Add(int64(len(records)))
+	p.traffic.Load.Add(load.Written, len(records))
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	w.recentEnds = [2]cluster.Offset{w.recentEnds[1], p.mu.end}

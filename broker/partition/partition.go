@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"strandline/broker/load"
 	"strandline/broker/storage/locallog"
 	"strandline/broker/storage/producerstate"
 	"strandline/internal/cluster"
@@ -41,6 +42,7 @@ type Config struct {
 	// down. It must not block. Nil: every follower is eligible.
 	Broker   func(cluster.BrokerID) (epoch cluster.BrokerEpoch, active bool)
 	Counters *ReplicationCounters // may be nil
+	Load     *load.Tracker        // may be nil
 	// FlushSlots returns the semaphore that bounds concurrent syncs in the log directory: send
 	// before a sync, receive after it. Nil: no bound.
 	FlushSlots func() chan struct{}
@@ -184,6 +186,7 @@ func New(cfg Config) *Partition {
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	p.mu.waiters = map[*Waiter]struct{}{}
 	p.mu.followerWaiters = map[*Waiter]struct{}{}
+	p.traffic.Load.Start(cfg.Load)
 	p.settings.Store(&p.cfg.Settings)
 	p.everBucket.Store(cfg.Settings.Bucket)
 	p.role.Store(&role{Leadership: Leadership{Leader: cluster.NoBroker, LeaderEpoch: cluster.NoLeaderEpoch}})

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"strandline/broker/load"
 	"strandline/broker/partition"
 	"strandline/broker/replicaquota"
 	"strandline/broker/storage/keyindex"
@@ -177,6 +178,7 @@ type Manager struct {
 	replicated     chan struct{}
 	replicatedOnce sync.Once
 	counters       partition.ReplicationCounters
+	load           *load.Tracker
 	notifyMu       sync.Mutex    // held over calls of Config.Replication
 	promotions     chan struct{} // a semaphore of size concurrentPromotionsMax
 	// roleChange is closed and replaced when LeadershipApplied may have changed.
@@ -230,6 +232,7 @@ func New(cfg Config) *Manager {
 		recheck: cfg.Recheck,
 		guard:   cfg.deletionGuard(),
 	}
+	m.load = load.NewTracker()
 	m.Space = &Space{
 		dirs: m.dirs, hosted: &m.hosted, retention: m.Retention, handleDirError: m.handleDirError, removeDeletedFoldersNow: m.removeDeletedFoldersNow,
 		reserve: cfg.Broker.DiskReservedBytes, keepsBallast: cfg.Ballast, fs: cfg.FS, now: cfg.Now, logger: cfg.Logger,

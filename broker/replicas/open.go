@@ -45,7 +45,7 @@ func (m *Manager) openAll(ctx context.Context) error {
 	}
 	for _, f := range former {
 		m.cfg.Logger.Info("a stop cut off the end of a move: what it left goes", "folder", f.Path())
-		m.scheduleFolderRemoval(f, 0)
+		m.scheduleFolderRemoval(f, 0, 0)
 	}
 	img := m.cfg.Watch.Image()
 	for _, f := range found {
@@ -137,7 +137,7 @@ func (m *Manager) openDir(d *dir) ([]folder, error) {
 		case err != nil:
 			m.damaged = append(m.damaged, damagedFolder{f, err})
 		case empty:
-			m.scheduleFolderRemoval(f, 0)
+			m.scheduleFolderRemoval(f, 0, 0)
 		default:
 			folders = append(folders, f)
 		}

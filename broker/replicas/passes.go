@@ -45,6 +45,7 @@ func (m *Manager) runHousekeeping() {
 		}
 		now := m.cfg.Now()
 		m.rewriteCheckpointCopies()
+		m.load.Sample(m.loadWindow())
 		m.Space.check(m.ctx, now)
 		if began := time.Now(); !began.Before(sweepAt) {
 			sweepAt = began.Add(min(time.Duration(m.sweep(queue, &flushes))*sweepPausePerReplica, sweepPauseMax))

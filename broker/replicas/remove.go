@@ -14,9 +14,10 @@ import (
 
 // pendingRemoval is a folder that has been renamed with the -delete suffix and is removed once its delay has passed.
 type pendingRemoval struct {
-	dir  *dir
-	path string
-	due  time.Time
+	dir   *dir
+	path  string
+	due   time.Time
+	bytes int64 // counted in dir.deletedBytes
 }
 
 // removeReplicas closes the replicas that are no longer assigned to this broker, because of a topic deletion or a
@@ -31,8 +32,10 @@ func (m *Manager) removeReplicas(img *image.Image, gone []*replica) {
 		m.damaged = slices.DeleteFunc(m.damaged, func(f damagedFolder) bool { return f.Key == r.Key && f.dir == r.dir })
 		r.dir.replicas.Add(-1)
 		var delay time.Duration
+		var bytes int64
 		if r.p != nil {
 			delay = r.p.Settings().FileDeleteDelay
+			bytes = r.p.LocalBytes()
 			if err := r.p.Close(false); err != nil {
 				m.cfg.Logger.Warn("log of a deleted replica did not close", "partition", r.Key.String(), "err", err)
 			}
@@ -41,7 +44,7 @@ func (m *Manager) removeReplicas(img *image.Image, gone []*replica) {
 			m.cfg.Hosting.Unhosted(r.Key.Topic, r.TopicPartition())
 		}
 		m.notifyRemoved(r.TopicPartition())
-		m.scheduleFolderRemoval(r.folder, delay)
+		m.scheduleFolderRemoval(r.folder, delay, bytes)
 		for _, file := range r.dir.Checkpoints() {
 			file.Drop(r.Key)
 		}
@@ -58,13 +61,13 @@ func (m *Manager) removeReplicas(img *image.Image, gone []*replica) {
 
 // discardMovedFolder disposes of the folder that a replica had before a move; applying is held.
 func (m *Manager) discardMovedFolder(former *replica) {
-	m.scheduleFolderRemoval(former.folder, former.p.Settings().FileDeleteDelay)
+	m.scheduleFolderRemoval(former.folder, former.p.Settings().FileDeleteDelay, former.p.LocalBytes())
 	m.dropUnhostedCheckpoints(former.dir)
 	m.dirReportDue.Store(true)
 }
 
 // scheduleFolderRemoval renames a folder and plans its removal.
-func (m *Manager) scheduleFolderRemoval(f folder, delay time.Duration) {
+func (m *Manager) scheduleFolderRemoval(f folder, delay time.Duration, bytes int64) {
 	aside, err := logdir.RenameWithSuffix(m.fs, f.Folder, logdir.DeleteSuffix)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		m.cfg.Logger.Error("folder of a deleted replica cannot be renamed", "folder", f.Path(), "err", err)
@@ -73,7 +76,8 @@ func (m *Manager) scheduleFolderRemoval(f folder, delay time.Duration) {
 	}
 	m.hook(StepTopicDeletion)
 	if aside != "" {
-		m.removals = append(m.removals, pendingRemoval{dir: f.dir, path: aside, due: m.cfg.Now().Add(delay)})
+		m.removals = append(m.removals, pendingRemoval{dir: f.dir, path: aside, due: m.cfg.Now().Add(delay), bytes: bytes})
+		f.dir.deletedBytes.Add(bytes)
 	}
 	m.cfg.Logger.Info("replica deleted", "partition", f.Key.String(), "topic_id", f.Meta.Topic.String())
 }
@@ -128,7 +132,9 @@ func (m *Manager) removeExpiredFolders(now time.Time) {
 			m.applying.Lock()
 			m.removals = append(m.removals, r)
 			m.applying.Unlock()
+			continue
 		}
+		r.dir.deletedBytes.Add(-r.bytes)
 	}
 }
 
@@ -158,7 +164,7 @@ func (m *Manager) resolveUnknownFolders(img *image.Image) bool {
 			m.openReplica(m.settings.topic(img, topic), f, openExistingFolder)
 			continue
 		case f.Meta.Index <= img.Index():
-			m.scheduleFolderRemoval(f, 0)
+			m.scheduleFolderRemoval(f, 0, 0)
 		default:
 			if aside, ok := m.renameAsStray(f); ok {
 				m.cfg.Logger.Error("folder of a partition that the cluster does not know: kept under another name, remove it by hand",

@@ -23,6 +23,8 @@ var usedWhileParsing = map[string]string{
 	"authorizer.class.name":                     "one class name is valid, and it sets Authorizer",
 	"authorizer.report.only":                    "valid only beside authorizer.class.name",
 	"cordoned.log.dirs":                         "config.Layers.IsCordoned reads it",
+	"auto.rebalance.by":                         "config.EffectiveAutoRebalance passes it to the controller",
+	"load.window.ms":                            "config.Layers.LoadWindow passes it to the replicas and the controller",
 	"auto.rebalance.enable":                     "config.EffectiveAutoRebalance passes it to the controller",
 	"auto.rebalance.replace.after.ms":           "config.EffectiveAutoRebalance passes it to the controller",
 	"topic.policy.max.partitions":               "config.EffectiveTopicPolicy passes it to the controller",

@@ -9,7 +9,11 @@ import (
 // CordonKey names the log directories that get no new replicas.
 const CordonKey = "cordoned.log.dirs"
 
+// RebalanceByKey says what auto.rebalance.enable evens out.
+const RebalanceByKey = "auto.rebalance.by"
+
 const (
+	loadWindowKey    = "load.window.ms"
 	autoRebalanceKey = "auto.rebalance.enable"
 	replaceAfterKey  = "auto.rebalance.replace.after.ms"
 )
@@ -23,6 +27,11 @@ func replicaPlacementKeys() []Key {
 			"Whether the controller rebalances after a broker has joined, and replaces the replicas of a broker that is gone.")).notInKafka(),
 		clusterWide(defineKey(replaceAfterKey, Long, "1800000", atLeast(-1),
 			"How long a broker must be fenced before auto.rebalance.enable replaces its replicas. -1: never.")).notInKafka(),
+		clusterWide(defineKey(RebalanceByKey, String, "count", oneOf{"count", "load"},
+			"With load, auto.rebalance.enable also evens out traffic, once an imbalance of over 30% has lasted "+
+				"for load.window.ms.")).notInKafka(),
+		clusterWide(defineKey(loadWindowKey, Long, "900000", rangeRule{1000, (7 * 24 * time.Hour).Milliseconds()},
+			"The time over which a broker averages each replica's traffic, for balancing by load.")).notInKafka(),
 	}
 }
 
@@ -30,17 +39,23 @@ func replicaPlacementKeys() []Key {
 type AutoRebalance struct {
 	Enabled      bool
 	ReplaceAfter time.Duration // Forever if replicas are not replaced
+	ByLoad       bool          // false unless Enabled
+	Window       time.Duration // load.window.ms
 }
 
 // EffectiveAutoRebalance returns the settings with dynamic overrides applied.
 func EffectiveAutoRebalance(l Layers) AutoRebalance {
-	a := AutoRebalance{ReplaceAfter: Forever}
+	a := AutoRebalance{ReplaceAfter: Forever, Window: l.LoadWindow()}
 	a.Enabled, _ = l.brokerValue(autoRebalanceKey).(bool)
+	a.ByLoad = a.Enabled && l.brokerValue(RebalanceByKey) == "load"
 	if ms := l.BrokerInt(replaceAfterKey); a.Enabled && ms >= 0 {
 		a.ReplaceAfter = duration(ms)
 	}
 	return a
 }
+
+// LoadWindow returns load.window.ms.
+func (l Layers) LoadWindow() time.Duration { return duration(l.BrokerInt(loadWindowKey)) }
 
 // IsCordoned reports whether cordoned.log.dirs covers a log directory.
 func (l Layers) IsCordoned(dir string) bool {
