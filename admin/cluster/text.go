@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"strandline/admin/output"
 	"strandline/admin/report"
@@ -39,6 +40,27 @@ func MoveProgressText(m *report.MoveProgress) string {
 		text += "; waiting: " + output.SafeName(m.Waiting)
 	}
 	return text
+}
+
+// BalanceTexts describes the latest rebalance by load, and why the automatic one does or does not act.
+func BalanceTexts(s *report.Cluster) (texts []string) {
+	if run := s.LoadRun; run != nil {
+		ended := time.UnixMilli(run.EndedMs).UTC().Format(time.RFC3339)
+		text := "a rebalance by load began because " + run.Cause
+		switch {
+		case run.Running:
+			text += ", and is running"
+		case run.Stop != "":
+			text += ", and ended early at " + ended + ": " + run.Stop
+		default:
+			text += ", and was complete at " + ended
+		}
+		texts = append(texts, output.SafeName(text))
+	}
+	if s.AutoBalance != nil {
+		texts = append(texts, "automatic by load: "+output.SafeName(s.AutoBalance.Reason))
+	}
+	return texts
 }
 
 func MissingVotersText(s *report.Cluster) string {

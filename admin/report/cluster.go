@@ -32,6 +32,9 @@ type Cluster struct {
 	// Moves is nil unless a rebalance or a drain is running.
 	Moves   *MoveProgress  `json:"moves,omitempty"`
 	Mirrors []MirrorCounts `json:"mirrors,omitempty"`
+
+	LoadRun     *LoadRun     `json:"loadRun,omitempty"`
+	AutoBalance *AutoBalance `json:"autoBalance,omitempty"`
 }
 
 // MirrorCounts counts the topics of one mirror.

@@ -39,6 +39,9 @@ type MoveProgress struct {
 	// Waiting is the reason why moves are currently blocked.
 	Waiting string `json:"waiting,omitempty"`
 	Running []Move `json:"running,omitempty"`
+	// UnknownRoom lists the brokers that get replicas although their room on disk is unknown.
+	UnknownRoom []cluster.BrokerID `json:"unknownRoom,omitempty"`
+	LoadRun     *LoadRun           `json:"loadRun,omitempty"`
 
 	// BytesLeft is an upper bound on the bytes still to copy, and BytesCopied is the current size of the new replicas of running
 	// moves. Both are set only in responses for MovesPath.
@@ -76,11 +79,13 @@ type MoveReason string
 
 // The reasons why a partition moves.
 const (
-	BrokerLeaves  MoveReason = "drain"
-	RackSpread    MoveReason = "racks"
-	TopicBalance  MoveReason = "topic"
-	BrokerBalance MoveReason = "brokers"
-	LeaderBalance MoveReason = "leaders"
+	BrokerLeaves   MoveReason = "drain"
+	RackSpread     MoveReason = "racks"
+	TopicBalance   MoveReason = "topic"
+	BrokerBalance  MoveReason = "brokers"
+	LeaderBalance  MoveReason = "leaders"
+	DiskRelief     MoveReason = "disk"
+	TrafficBalance MoveReason = "traffic"
 )
 
 // RebalancePlan is what a rebalance would do now.
@@ -93,6 +98,13 @@ type RebalancePlan struct {
 	// Stuck counts the replicas of drained brokers that no other broker can take.
 	Stuck      int                `json:"stuck"`
 	Unanswered []UnansweredBroker `json:"unanswered,omitempty"`
+	// LeftOut counts the moves for which the disks have no room.
+	LeftOut int `json:"leftOut,omitempty"`
+	// UnknownRoom lists the brokers that get replicas although their room on disk is unknown.
+	UnknownRoom []cluster.BrokerID `json:"unknownRoom,omitempty"`
+	// UndoesLoad says that this plan by count makes the load less even.
+	UndoesLoad bool      `json:"undoesLoad,omitempty"`
+	Load       *LoadPlan `json:"load,omitempty"`
 }
 
 // BrokerLoad counts a broker's replicas and preferred leaderships before and after a rebalance.
@@ -104,6 +116,7 @@ type BrokerLoad struct {
 	Leaders       int              `json:"leaders"`
 	LeadersAfter  int              `json:"leadersAfter"`
 	Excluded      ExclusionReason  `json:"excluded,omitempty"`
+	Load          *LoadChange      `json:"load,omitempty"`
 }
 
 // ExclusionReason says why a rebalance gives a broker no replicas.

@@ -3,6 +3,7 @@ package configs
 import (
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -22,6 +23,28 @@ func autoRebalance(t *testing.T) {
 	require.Empty(t, p.Image().Movement().Moving)
 	p.set(way{kind: ofBroker, key: "auto.rebalance.enable"}, "true")
 	kit.Eventually(t, waitTimeout, "a partition moves", func() bool { return len(p.Image().Movement().Moving) == 1 })
+}
+
+func autoRebalanceBy(t *testing.T) {
+	p := newPlane(t, map[string]string{"auto.rebalance.enable": "true"})
+	p.submit(request.RegisterNode{Node: request.Node{ID: 2}})
+	state := func() string { return p.submit(request.DescribeMoves{}).(request.MovesStatus).AutoState }
+	require.Empty(t, state())
+	p.set(way{kind: ofBroker, key: "auto.rebalance.by"}, "load")
+	kit.Eventually(t, waitTimeout, "the controller asks for figures", func() bool { return state() == "measuring" })
+}
+
+func loadWindow(t *testing.T) {
+	n := with(t, "load.window.ms=86400000")
+	n.create(1)
+	partial := func() bool {
+		out, stderr, code := kit.Run(kit.Binary(t), "cluster", "load", "-b", n.Addr)
+		require.Zero(t, code, stderr)
+		return strings.Contains(out, "less than the window")
+	}
+	kit.Eventually(t, waitTimeout, "the replica is new", partial)
+	n.mustAlter(ofBroker, "", "load.window.ms=1000")
+	kit.Eventually(t, waitTimeout, "the replica has been measured for a window", func() bool { return !partial() })
 }
 
 // autoReplace needs a broker that is gone.

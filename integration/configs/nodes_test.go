@@ -49,6 +49,8 @@ var nodeRows = map[string]func(t *testing.T){
 		n := with(t, "auto.create.topics.enable=true")
 		n.eventually("the topic is created", func() bool { return autoCreate(n) == 0 })
 	},
+	"auto.rebalance.by":                   autoRebalanceBy,
+	"load.window.ms":                      loadWindow,
 	"auto.rebalance.enable":               autoRebalance,
 	"auto.rebalance.replace.after.ms":     autoReplace,
 	"topic.policy.max.partitions":         policyMaxPartitions,

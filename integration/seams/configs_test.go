@@ -136,6 +136,9 @@ func editFiles(w *world) {
 
 func setDefault(w *world) {
 	w.setOrRemoveConfig(kmsg.ConfigResourceTypeBroker, "", "log.cleaner.io.buffer.size", pick(w, "65536", "131072"))
+	w.both(func(c *cluster) {
+		c.alterOnly(kmsg.ConfigResourceTypeBroker, "", changes{"auto.rebalance.by": new("load")})
+	})
 	key, value, ok := w.newDefault()
 	for name := range w.twin.topics() {
 		if t := w.twin.configs(name); key == knobs[0].brokerKey && t.tiered() && t.own[policyKey] == "" {

@@ -273,6 +273,9 @@ func (c *Controller) alterBroker(a request.AlterConfig, batch *configBatch) ([]c
 	if err := wrapConfigError(request.ErrInvalidRequest, config.ValidateDynamicBroker(layers, changed, id == cluster.NoBroker)); err != nil {
 		return nil, err
 	}
+	if why := c.img.LoadUnsupportedReason(); why != "" && slices.ContainsFunc(diff, switchesToLoad) {
+		return nil, request.Refuse(request.ErrInvalidConfig, "%s", why)
+	}
 	if id != cluster.NoBroker {
 		if slices.Contains(changed, minISRKey) {
 			return nil, request.Refuse(request.ErrInvalidConfig, "Broker-level min.insync.replicas cannot be altered while ELR is enabled.")

@@ -67,8 +67,8 @@ type Output struct {
 	// if the output was not caused by a request.
 	Reply func(img *image.Image) (request.Result, error)
 	// Plan, if not nil, computes a plan of replica moves. That can take seconds, so the node calls it on another goroutine and
-	// passes the result to SetPlan. askSizes fetches the partition sizes, and may return nil.
-	Plan func(askSizes func() request.Sizes) *Plan
+	// passes the result to SetPlan.
+	Plan func(Brokers) *Plan
 }
 
 // Controller turns requests and ticks into metadata commands. It is not safe for concurrent use.
@@ -138,6 +138,7 @@ func (c *Controller) Start(img *image.Image, epoch cluster.ControllerEpoch, now 
 	c.joining = map[cluster.BrokerID]time.Time{}
 	c.stranded = 0
 	c.mover = replicaMoveState{down: map[cluster.BrokerID]brokerOutage{}, recovered: now}
+	c.inheritLoadRun()
 	records := []command.Record{command.ControllerStarted{Node: c.cfg.Node}}
 	if img.ClusterID() == "" {
 		records = append(records, command.ClusterCreated{ClusterID: c.cfg.ClusterID})
@@ -185,6 +186,7 @@ func (c *Controller) Reset(img *image.Image, now time.Time) {
 	c.inflight = nil
 	c.dirty = true
 	c.mover.plan, c.mover.pendingPlan = nil, nil
+	c.mover.run.stop("the controller could not commit a change")
 	c.partitions, c.sequence = map[cluster.TopicPartition]*catalogOverlay{}, img.Meta().Sequence
 	for _, b := range img.Brokers() {
 		if s := c.sessions[b.ID]; !b.Fenced && (s == nil || s.epoch != b.Epoch) {
@@ -287,6 +289,8 @@ func (c *Controller) Handle(req request.Request, now time.Time) Output {
 		return c.takeOutputWithResult(c.reassign(r))
 	case request.Rebalance:
 		return c.takeOutputWithResult(nil, c.rebalance(r))
+	case request.RebalanceByLoad:
+		return c.takeOutputWithResult(nil, c.rebalanceByLoad(r, "an operator asked for it"))
 	case request.Drain:
 		return c.takeOutputWithResult(nil, c.drain(r))
 	case request.DescribeMoves:
@@ -337,6 +341,7 @@ func (c *Controller) Tick(now time.Time) Output {
 	c.reconcilePartitions()
 	c.balanceLeaders()
 	c.moveReplicas()
+	c.balanceLoad()
 	return c.takeOutput(nil)
 }
 

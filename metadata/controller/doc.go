@@ -56,6 +56,7 @@
 //     validates the whole request first.
 //   - N16 No broker registers with a file that shortens a protected topic. A client can protect
 //     a topic only if all brokers keep the same records of it.
+//   - N17 A rebalance by load starts only the moves of its request, under the controller that took it.
 //
 // Errors: *request.Error with one of that package's sentinels; ErrUnfinished.
 package controller

@@ -25,6 +25,7 @@ type fleet struct {
 	stored   map[string][]byte // the image's entries, as the deltas have left them
 	serial   int
 	sizes    request.Sizes // what the brokers answer when a plan asks
+	load     *fleetLoad    // nil: the brokers give no figures
 }
 
 // newFleet starts brokers 1 to n. More than one raise the level.

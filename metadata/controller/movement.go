@@ -22,9 +22,16 @@ func (c *Controller) rebalance(r request.Rebalance) error {
 		for _, b := range c.img.Brokers() { // otherwise auto.rebalance.enable would restart the rebalance
 			m.Balanced = append(m.Balanced, b.ID)
 		}
+		if ended := c.endLoadRun("it was cancelled"); ended != nil {
+			c.mover.discardPlan(nil)
+			return c.proposeMovementState(m, ended)
+		}
 		return c.updateRebalanceOrDrain(m, 0, nil, "rebalance cancelled")
 	case r.Cancel, !c.img.Clustered():
 		return nil
+	}
+	if err := c.propose(c.endLoadRun("a rebalance by count has replaced it")); err != nil {
+		return err
 	}
 	m.Rebalancing = true
 	return c.updateRebalanceOrDrain(m, r.Rate, r.Sizes, "rebalance started")
@@ -125,6 +132,12 @@ func (c *Controller) describeMoves() request.MovesStatus {
 	if v.plan != nil {
 		plan = *v.plan
 	}
+	byLoad := c.rebalancingByLoad()
+	if byLoad {
+		plan.moves, s.Planning = v.run.pending, false
+	}
+	s.UnknownRoom = v.unknownRoom
+	s.AutoState, s.AutoReason = string(v.auto.verdict.Code), v.auto.verdict.Text
 	for _, move := range plan.moves {
 		if t, ok := c.img.Topic(move.Topic); ok {
 			s.Pending = append(s.Pending, cluster.TopicPartition{Topic: t.ID, Partition: move.Index})
@@ -134,7 +147,7 @@ func (c *Controller) describeMoves() request.MovesStatus {
 		s.Drains = append(s.Drains, request.DrainStatus{Broker: id, Automatic: !m.IsDrained(id), Replicas: moves.ReplicaCount(c.img, id)})
 	}
 	s.Waits = moves.WaitReasons(c.img, leaving, plan.stuck, plan.room)
-	if id, held := c.brokerBlockingRebalance(leaving); held && m.Rebalancing {
+	if id, held := c.brokerBlockingRebalance(leaving); held && m.Rebalancing && !byLoad {
 		s.Waits = append(s.Waits, request.Wait{Cause: request.WaitBroker, Broker: id, Message: fmt.Sprintf(
 			"Broker %d is down. The rebalance goes on without it after %v.", id, downBrokerTimeout)})
 	}

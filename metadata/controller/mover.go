@@ -19,7 +19,17 @@ const (
 	moveReplanInterval = time.Second
 	// partitionSizesRetryInterval is how long to wait before replanning replica moves if the partition sizes were unavailable.
 	partitionSizesRetryInterval = 10 * time.Second
+	// figuresLifetime is how long new plans reuse the brokers' figures, so that a drain that waits asks them rarely.
+	figuresLifetime = 10 * time.Second
+	// planLifetime is how long a plan's moves may start. After that, the disks may have less room.
+	planLifetime = time.Minute
 )
+
+// Brokers asks the brokers for what a plan needs. Either function may return nil.
+type Brokers struct {
+	Sizes   func() request.Sizes
+	Figures func() moves.Figures
+}
 
 // replicaMoveState is the in-memory progress of rebalances and broker drains. The requests for them are stored in the image.
 type replicaMoveState struct {
@@ -29,6 +39,11 @@ type replicaMoveState struct {
 	down        map[cluster.BrokerID]brokerOutage
 	// recovered is when a broker last came back.
 	recovered time.Time
+	// unknownRoom is that of the last plan.
+	unknownRoom []cluster.BrokerID
+
+	run  loadRun
+	auto autoLoadState
 }
 
 type brokerOutage struct {
@@ -56,6 +71,13 @@ type Plan struct {
 	catchingUp bool
 	// idle says that there is no rebalance, and that the leaving brokers have no replicas.
 	idle bool
+
+	figures     moves.Figures
+	leftOut     int       // see placement.Plan
+	measured    time.Time // when figures were collected
+	unknownRoom []cluster.BrokerID
+
+	survey loadSurvey // the only field of a Plan that surveyLoad has asked for
 }
 
 // discardPlan discards the planned replica moves after a rebalance or drain has changed.
@@ -63,6 +85,7 @@ func (v *replicaMoveState) discardPlan(sizes request.Sizes) {
 	v.plan = nil
 	v.pendingPlan = nil
 	v.sizes = sizes
+	v.unknownRoom = nil
 	for id, o := range v.down {
 		v.down[id] = brokerOutage{since: o.since, accepted: true}
 	}
@@ -71,9 +94,17 @@ func (v *replicaMoveState) discardPlan(sizes request.Sizes) {
 // SetPlan receives the result of Output.Plan. The next tick acts on it.
 func (c *Controller) SetPlan(p *Plan) {
 	if v := &c.mover; c.active && v.pendingPlan == p {
+		p.made = c.now // otherwise slow brokers could make each plan too old to start a move
 		v.plan = p
 		v.pendingPlan = nil
 		v.sizes = p.sizes
+		if len(without(p.unknownRoom, v.unknownRoom)) > 0 {
+			c.log.Warn("replicas move to brokers whose room on disk is unknown", "brokers", p.unknownRoom)
+		}
+		v.unknownRoom = p.unknownRoom
+	}
+	if a := &c.mover.auto; c.active && a.pending == p {
+		a.pending, a.result = nil, &p.survey
 	}
 }
 
@@ -137,19 +168,28 @@ func (c *Controller) moveReplicas() {
 		return
 	}
 	m.Balanced = filter(m.Balanced, func(id cluster.BrokerID) bool { return c.img.AcceptsNewReplicas(id) && !slices.Contains(leaving, id) })
-	if joined := without(c.brokersTakingReplicas(), m.Balanced); auto.Enabled && !m.Rebalancing && len(joined) > 0 {
+	joined := without(c.brokersTakingReplicas(), m.Balanced)
+	if auto.Enabled && !m.Rebalancing && len(joined) > 0 {
 		c.log.Info("rebalance started by auto.rebalance.enable", "brokers", joined)
 		m.Rebalancing = true
 	}
 	s := &replicaMoveTick{Movement: m, c: c, leaving: leaving, replacing: auto.ReplaceAfter != config.Forever}
 	s.pruneRunningMoves()
+	s.byLoad = c.rebalancingByLoad()
+	if s.byLoad {
+		s.continueLoadRun(auto.Enabled && len(joined) > 0)
+		s.propose()
+		return
+	}
 	_, held := c.brokerBlockingRebalance(leaving)
 	held = held && m.Rebalancing
 	if !held {
 		c.replan(s.Movement, leaving)
 	}
 	if plan := c.mover.plan; plan != nil {
-		plan.moves = s.startMoves(plan.moves)
+		if c.mover.pendingPlan == nil { // the next plan would not count the room that these moves take
+			plan.moves = s.startMoves(plan.moves)
+		}
 		if plan.empty && plan.noRunningMoves && len(s.Moving) == 0 && !held {
 			s.finishRebalanceOrDrain(plan)
 		}
@@ -166,7 +206,7 @@ func (c *Controller) brokersTakingReplicas() (ids []cluster.BrokerID) {
 	return ids
 }
 
-// replan requests a new plan of replica moves if the brokers have changed, or the last plan is exhausted or lacks sizes.
+// replan requests a new plan if the brokers have changed, or the last plan is exhausted, old or lacks sizes.
 func (c *Controller) replan(m request.Movement, leaving []cluster.BrokerID) {
 	v, members := &c.mover, moves.Members(c.img, leaving)
 	if p := v.plan; p != nil && (p.rebalancing != m.Rebalancing || !slices.Equal(p.members, members)) {
@@ -175,41 +215,54 @@ func (c *Controller) replan(m request.Movement, leaving []cluster.BrokerID) {
 	if v.pendingPlan != nil {
 		return
 	}
+	var figures moves.Figures
+	var measured time.Time
 	if p := v.plan; p != nil {
 		ended := len(m.Moving) == 0 && (!p.empty || !p.noRunningMoves)
 		age := c.now.Sub(p.made)
-		if len(p.moves) > 0 && (p.sizes != nil || age < partitionSizesRetryInterval) || len(p.moves) == 0 && !ended && age < moveReplanInterval {
+		current := age < planLifetime && (p.sizes != nil || age < partitionSizesRetryInterval)
+		if (len(p.moves) > 0 && current) || (len(p.moves) == 0 && !ended && age < moveReplanInterval) {
 			return
+		}
+		if !ended && c.now.Sub(p.measured) < figuresLifetime {
+			figures, measured = p.figures, p.measured
 		}
 	}
 	p := &Plan{members: members, rebalancing: m.Rebalancing, made: c.now, noRunningMoves: len(c.img.Movement().Moving) == 0, sizes: v.sizes}
+	p.figures, p.measured = figures, measured
 	img, limits := c.img, c.replicaLimits()
 	v.pendingPlan = p
-	c.out.Plan = func(askSizes func() request.Sizes) *Plan {
+	c.out.Plan = func(brokers Brokers) *Plan {
 		p.room = moves.Capacity(img, limits)
-		p.computeMoves(img, leaving, askSizes)
+		p.computeMoves(img, leaving, brokers)
 		return p
 	}
 }
 
-// computeMoves plans the moves. It calls askSizes if no operator has sent partition sizes, as on a
+// computeMoves plans the moves. It asks for partition sizes if no operator has sent them, as on a
 // new controller or in an automatic rebalance.
-func (p *Plan) computeMoves(img *image.Image, leaving []cluster.BrokerID, askSizes func() request.Sizes) {
-	if !p.rebalancing && !slices.ContainsFunc(leaving, func(id cluster.BrokerID) bool { return moves.ReplicaCount(img, id) > 0 }) {
+func (p *Plan) computeMoves(img *image.Image, leaving []cluster.BrokerID, brokers Brokers) {
+	if !p.rebalancing && !anyHasReplicas(img, leaving) {
 		p.idle, p.empty = true, true
 		return
 	}
 	if p.sizes == nil {
-		p.sizes = askSizes()
+		p.sizes = brokers.Sizes()
+	}
+	if p.figures == nil {
+		p.figures, p.measured = brokers.Figures(), p.made
 	}
 	var made placement.Plan
 	partitions := moves.Partitions(img, leaving, p.sizes)
+	disks := p.figures.Apply(img, partitions)
 	if p.rebalancing {
-		made, p.catchingUp = placement.Rebalance(p.members, partitions, p.room), moves.AnyReplicaCatchingUp(img)
+		made, p.catchingUp = placement.Rebalance(p.members, partitions, p.room, disks), moves.AnyReplicaCatchingUp(img)
 	} else {
-		made = placement.Drain(p.members, partitions, p.room)
+		made = placement.Drain(p.members, partitions, p.room, disks)
 	}
 	p.moves = made.Moves
 	p.stuck = made.Stuck
+	p.leftOut = made.LeftOut
+	p.unknownRoom = p.figures.UnknownRoom(made.Moves)
 	p.empty = len(made.Moves) == 0
 }

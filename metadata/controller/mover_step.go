@@ -5,6 +5,7 @@ import (
 
 	"strandline/internal/cluster"
 	"strandline/metadata/command"
+	"strandline/metadata/image"
 	"strandline/metadata/placement"
 	"strandline/metadata/request"
 )
@@ -33,6 +34,8 @@ type replicaMoveTick struct {
 	replacing bool                     // auto.rebalance.replace.after.ms is in force
 	copying   map[cluster.BrokerID]int // each broker's running copies, weighted by copyWeight
 	set       *changeSet
+	byLoad    bool             // a rebalance by load is running
+	records   []command.Record // to propose with the changes
 }
 
 func (s *replicaMoveTick) changeSet() *changeSet {
@@ -51,7 +54,7 @@ func (s *replicaMoveTick) propose() {
 	if s.set != nil {
 		changes = s.set.pack.records()
 	}
-	if s.c.proposeMovementState(s.Movement, changes) != nil { // appendCommand has logged the error
+	if s.c.proposeMovementState(s.Movement, append(changes, s.records...)) != nil { // appendCommand has logged the error
 		s.c.mover.plan = nil
 	}
 }
@@ -144,6 +147,8 @@ func (s *replicaMoveTick) tryStartMove(move placement.Move) bool {
 	switch at := slices.IndexFunc(s.Moving, func(m request.Move) bool { return m.Partition == tp }); {
 	case at < 0 && d.Reassigning(): // a client has started this reassignment
 		return true
+	case !s.dirsAreOpen(move):
+		return true
 	case at < 0 && len(s.Moving) >= maxRunningReplicaMoves:
 		return false
 	case s.changeSet().load.reserveReplicas(move.Topic, without(move.Target, d.Replicas)) != nil: // a target broker has reached its limit since the plan
@@ -152,11 +157,30 @@ func (s *replicaMoveTick) tryStartMove(move placement.Move) bool {
 		entry.From = s.Moving[at].From
 		s.Moving = slices.Delete(s.Moving, at, at+1)
 	}
+	added := without(move.Target, d.Replicas)
 	d.moveTo(move.Target)
+	for _, id := range added {
+		if dir, ok := move.Dirs[id]; ok {
+			d.Dirs[slices.Index(d.Replicas, id)] = dir
+		}
+	}
+	if s.byLoad && len(added) == 0 { // this relieves a broker at once, so it does not wait for the copies
+		d.electPreferred()
+	}
 	s.changeSet().add(d)
 	if d.Reassigning() {
 		s.Moving = append(s.Moving, entry)
 		s.countRunningReplicaCopies(d)
+	}
+	return true
+}
+
+// dirsAreOpen reports whether the log directories that a plan has chosen still take replicas.
+func (s *replicaMoveTick) dirsAreOpen(move placement.Move) bool {
+	for id, dir := range move.Dirs {
+		if b, ok := s.c.img.Broker(id); !ok || !b.Online(dir) || s.c.img.Cordoned(dir) {
+			return false
+		}
 	}
 	return true
 }
@@ -179,6 +203,13 @@ func (s *replicaMoveTick) finishRebalanceOrDrain(plan *Plan) {
 	s.Rebalancing, s.Balanced = false, union(s.Balanced, c.brokersTakingReplicas())
 	if len(s.leaving) == 0 {
 		s.Rate, c.mover.sizes = 0, nil
+	}
+	if run := c.img.LoadRun(); run.Uneven {
+		run.Uneven = false
+		s.records = image.LoadRunRecords(run)
+	}
+	if plan.leftOut > 0 {
+		c.log.Warn("the rebalance has left out moves for which the disks have no room", "moves", plan.leftOut)
 	}
 	c.log.Info("rebalance finished")
 }

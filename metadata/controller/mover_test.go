@@ -26,7 +26,7 @@ func (f *fleet) tick() {
 	out := f.c.Tick(f.now)
 	f.play(out)
 	if out.Plan != nil {
-		f.c.SetPlan(out.Plan(func() request.Sizes { return f.sizes }))
+		f.c.SetPlan(out.Plan(Brokers{Sizes: func() request.Sizes { return f.sizes }, Figures: f.figures}))
 	}
 }
 
@@ -155,7 +155,7 @@ func TestRebalance(t *testing.T) {
 	f.finishMoves()
 	require.Equal(t, []int32{18, 18, 18, 18}, f.hosted())
 	require.Equal(t, []int{6, 6, 6, 6}, f.leaders())
-	require.Empty(t, moves.Rebalance(f.img, nil, nil).Moves)
+	require.Empty(t, moves.NewSurvey(f.img, nil, nil, nil).ByCount().Moves)
 	require.Zero(t, f.img.Movement().Rate)
 }
 
@@ -314,7 +314,7 @@ func TestAutomaticMode(t *testing.T) {
 	f.must(clusterSetting("auto.rebalance.replace.after.ms", "5000"))
 	f.must(clusterSetting("auto.rebalance.enable", "true"))
 	f.finishMoves()
-	require.Empty(t, moves.Rebalance(f.img, nil, nil).Moves)
+	require.Empty(t, moves.NewSurvey(f.img, nil, nil, nil).ByCount().Moves)
 
 	gone := f.topic("single").Partitions[0].Leader
 	f.fence(gone)
@@ -421,7 +421,7 @@ func TestRandomMoves(t *testing.T) {
 			}
 			f.must(request.Rebalance{})
 			f.finishMoves()
-			require.Empty(t, moves.Rebalance(f.img, nil, nil).Moves)
+			require.Empty(t, moves.NewSurvey(f.img, nil, nil, nil).ByCount().Moves)
 			leaders := f.leaders()
 			require.LessOrEqual(t, leaders[5]-leaders[0], 1)
 		})
@@ -466,5 +466,5 @@ func TestRebalanceGoesOnWithoutADeadTarget(t *testing.T) {
 	f.wait(downBrokerTimeout + 3*time.Second)
 	f.finishMoves()
 	require.EqualValues(t, 1, moves.ReplicaCount(f.img, 1))
-	require.Empty(t, moves.Rebalance(f.img, nil, nil).Moves)
+	require.Empty(t, moves.NewSurvey(f.img, nil, nil, nil).ByCount().Moves)
 }

@@ -27,6 +27,13 @@
 // been down for 30 s. It lets the move finish instead if the new replica stands in for one
 // that is out of sync.
 //
+// Each plan also has the brokers' Figures, for the room on their disks. A plan with moves
+// left is made again each minute, because that room changes.
+//
+// A rebalance by load is different: its plan comes from one Survey, travels in the request, and
+// is never made again. The metadata says only that it runs (image.LoadRun). Trigger decides when
+// the controller begins one by itself.
+//
 // Package node hands over the vote of a drained node: it promotes an observer, and then
 // demotes the node. That happens once the node has no replicas, or at once if it is down.
 package moves

@@ -16,7 +16,7 @@ func ReplicaCount(img *image.Image, id cluster.BrokerID) int32 {
 }
 
 // CheckDrainCapacity refuses a drain if the other brokers cannot hold the replicas. Partitions that
-// cannot move yet need capacity too.
+// cannot move yet need capacity too. It ignores the disks, because a drain waits for room on them.
 func CheckDrainCapacity(img *image.Image, id cluster.BrokerID, limits ReplicaLimits) error {
 	leaving := append(slices.Clone(img.Movement().Drained), id)
 	all := Partitions(img, leaving, nil)
@@ -24,7 +24,7 @@ func CheckDrainCapacity(img *image.Image, id cluster.BrokerID, limits ReplicaLim
 		all[n].Pinned = false
 	}
 	room := Capacity(img, limits)
-	stuck := slices.DeleteFunc(placement.Drain(Members(img, leaving), all, room).Stuck, func(s placement.StuckReplica) bool { return s.Broker != id })
+	stuck := slices.DeleteFunc(placement.Drain(Members(img, leaving), all, room, nil).Stuck, func(s placement.StuckReplica) bool { return s.Broker != id })
 	if len(stuck) == 0 {
 		return nil
 	}

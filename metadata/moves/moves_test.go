@@ -114,7 +114,7 @@ func TestADrainNeedsAPlaceForEveryReplica(t *testing.T) {
 			b.Apply(command.MovementSet{Movement: request.Movement{Drained: c.drained, Cordoned: c.cordoned}})
 			img, leaving := b.Image(), append(c.drained, 1)
 			room := Capacity(img, c.limits)
-			got := WaitReasons(img, leaving, placement.Drain(Members(img, leaving), Partitions(img, leaving, nil), room).Stuck, room)
+			got := WaitReasons(img, leaving, placement.Drain(Members(img, leaving), Partitions(img, leaving, nil), room, nil).Stuck, room)
 			err := CheckDrainCapacity(img, 1, c.limits)
 			if c.want.Cause == "" {
 				require.NoError(t, err)
@@ -142,7 +142,7 @@ func TestAPartitionWithTwoStuckReplicasCountsOnce(t *testing.T) {
 	b := newCluster(t, "aa")
 	b.AddTopic(jobs, healthy, healthy, healthy)
 	b.Apply(command.MovementSet{Movement: request.Movement{Drained: ids{1, 2}}})
-	stuck := Rebalance(b.Image(), nil, nil).Stuck
+	stuck := NewSurvey(b.Image(), nil, nil, nil).ByCount().Stuck
 	require.Len(t, stuck, 6)
 	require.Equal(t, []request.Wait{{Cause: request.WaitRoom, Broker: 1, Partitions: 3}}, obstacles(t, WaitReasons(b.Image(), ids{1, 2}, stuck, nil)))
 }
@@ -215,7 +215,7 @@ func TestAnAcceptedDrainEmptiesItsBrokerInOnePlan(t *testing.T) {
 		ok := CheckDrainCapacity(b.Image(), 1, nil) == nil
 		accepted[ok]++
 		b.Apply(command.MovementSet{Movement: request.Movement{Cordoned: images.Dirs(6), Drained: ids{1}}})
-		for _, m := range Rebalance(b.Image(), nil, nil).Moves {
+		for _, m := range NewSurvey(b.Image(), nil, nil, nil).ByCount().Moves {
 			require.Subset(t, ids{2, 3, 4}, m.Added(), "seed %d", seed)
 			require.Len(t, slices.Compact(slices.Sorted(slices.Values(m.Target))), len(m.Replicas), "seed %d", seed)
 			b.SetPartition(cluster.TopicPartition{Topic: topic, Partition: m.Index}, images.Healthy(m.Target...))
@@ -223,7 +223,7 @@ func TestAnAcceptedDrainEmptiesItsBrokerInOnePlan(t *testing.T) {
 		if ok {
 			require.Zero(t, ReplicaCount(b.Image(), 1), "seed %d", seed)
 		}
-		require.Empty(t, Rebalance(b.Image(), nil, nil).Moves, "seed %d", seed)
+		require.Empty(t, NewSurvey(b.Image(), nil, nil, nil).ByCount().Moves, "seed %d", seed)
 	}
 	require.Greater(t, min(accepted[true], accepted[false]), 10, "the seeds must give both outcomes")
 }

@@ -9,12 +9,6 @@ import (
 	"strandline/metadata/request"
 )
 
-// Rebalance plans the moves that empty the drained brokers and even out the others.
-func Rebalance(img *image.Image, sizes request.Sizes, limits ReplicaLimits) placement.Plan {
-	leaving := img.Movement().Drained
-	return placement.Rebalance(Members(img, leaving), Partitions(img, leaving, sizes), Capacity(img, limits))
-}
-
 // Members returns the planner's list of brokers: all registered brokers, plus any unregistered brokers in leaving.
 func Members(img *image.Image, leaving []cluster.BrokerID) (members []placement.Member) {
 	for _, b := range img.Brokers() {

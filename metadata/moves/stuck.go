@@ -17,6 +17,11 @@ func (w *waitReasons) addUnplaceableReplicas(img *image.Image, leaving []cluster
 	for _, s := range stuck {
 		p := partition{s.Topic, s.Index}
 		switch down := toStart[stuckReplica{p, s.Broker}]; {
+		case s.NoSpace != nil:
+			w.add(request.WaitDisk, s.Broker, p, func() string {
+				return fmt.Sprintf("has no room on the disks of the brokers %v. Free some space, or add a disk or a broker.%s",
+					s.NoSpace, describeUnusableBrokers(img, s))
+			})
 		case len(down) > 0:
 			for _, id := range down {
 				w.add(request.WaitBroker, id, p, func() string {
@@ -68,7 +73,7 @@ func downBrokersThatWouldTakeReplicas(img *image.Image, leaving []cluster.Broker
 	}
 	partitions = slices.CompactFunc(partitions, func(a, b placement.PlacedPartition) bool { return a.Topic == b.Topic && a.Index == b.Index })
 	toStart := map[stuckReplica][]cluster.BrokerID{}
-	for _, m := range placement.Drain(members, partitions, capacity).Moves {
+	for _, m := range placement.Drain(members, partitions, capacity, nil).Moves {
 		down := slices.DeleteFunc(m.Added(), func(id cluster.BrokerID) bool { return isRunning(img, id) })
 		for _, from := range m.Replicas {
 			if !slices.Contains(m.Target, from) {

@@ -109,7 +109,7 @@ func isIdempotent(req request.Request) bool {
 	case request.ChangeAccess:
 		return req.Seed
 	case nil, request.RegisterBroker, request.Heartbeat, request.AllocateProducerIDs, request.AssignDirs, request.AdvanceLogStart,
-		request.Rebalance, request.Drain, request.DescribeMoves:
+		request.Rebalance, request.RebalanceByLoad, request.Drain, request.DescribeMoves:
 		return true
 	}
 	return false

@@ -13,6 +13,7 @@ import (
 	"strandline/metadata/command"
 	"strandline/metadata/controller"
 	"strandline/metadata/image"
+	"strandline/metadata/moves"
 	"strandline/metadata/quorum"
 	"strandline/metadata/request"
 	"strandline/metadata/state"
@@ -275,7 +276,7 @@ func (l *controllerLoop) proposeOutput(out controller.Output, c *pendingRequest)
 	if out.Plan != nil {
 		l.wg.Go(func() {
 			select {
-			case l.planned <- out.Plan(l.fetchPartitionSizes):
+			case l.planned <- out.Plan(l.brokers()):
 			case <-l.stopped:
 			}
 		})
@@ -323,11 +324,17 @@ func (l *controllerLoop) barrierDelay(req request.Request) time.Duration {
 	return 0
 }
 
-// fetchPartitionSizes fetches partition sizes from the brokers. It runs on its own goroutine, and gives up when the loop stops.
-func (l *controllerLoop) fetchPartitionSizes() request.Sizes {
-	ask := l.live.n.cfg.MoveSizes
+func (l *controllerLoop) brokers() controller.Brokers {
+	return controller.Brokers{
+		Sizes:   func() request.Sizes { return askBrokers(l, l.live.n.cfg.MoveSizes) },
+		Figures: func() moves.Figures { return askBrokers(l, l.live.n.cfg.LoadFigures) },
+	}
+}
+
+// askBrokers calls ask, if there is one. It runs on its own goroutine, and gives up when the loop stops.
+func askBrokers[T any](l *controllerLoop, ask func(context.Context) T) (none T) {
 	if ask == nil {
-		return nil
+		return none
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()

@@ -15,6 +15,7 @@ import (
 	"strandline/internal/peer"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
+	"strandline/metadata/moves"
 	"strandline/metadata/quorum"
 	"strandline/metadata/request"
 	"strandline/metadata/state"
@@ -45,6 +46,8 @@ type Config struct {
 	Disks func() cluster.Condition
 	// MoveSizes asks the brokers how many bytes moving each partition would copy. It may be nil, and may return nil.
 	MoveSizes func(context.Context) request.Sizes
+	// LoadFigures asks the brokers for their traffic and their disks. It may be nil.
+	LoadFigures func(context.Context) moves.Figures
 
 	// CheckJoin, if not nil, lets the active controller reject a joining node before anything is changed. An error fails that
 	// node's startup, unless it wraps ErrCannotJoinYet. CheckJoin may be called before Start returns.

@@ -118,9 +118,7 @@ func (f *balancer) findTransfer(from, to int, chain map[int]transfer) (transfer,
 func (f *balancer) apply(h transfer) (undo func()) {
 	pass := func(from, to int) {
 		f.l.move(h.p, from, to, f.why)
-		i := slices.Index(f.holds[from], h.p)
-		f.holds[from] = slices.Delete(f.holds[from], i, i+1)
-		f.holds[to] = append(f.holds[to], h.p)
+		transfer{h.p, from, to}.passIn(f.holds)
 	}
 	steps := f.l.steps
 	pass(h.from, h.to)

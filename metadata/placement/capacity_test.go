@@ -74,7 +74,7 @@ func TestMovesFitInAnyOrderAndComeToAnEnd(t *testing.T) {
 			for _, p := range s.partitions {
 				room.Add(p.Topic, 1, p.Replicas...)
 			}
-			plan := Rebalance(s.members, s.partitions, room)
+			plan := Rebalance(s.members, s.partitions, room, nil)
 			if len(plan.Moves) == 0 {
 				break
 			}

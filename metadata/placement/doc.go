@@ -12,7 +12,19 @@
 // Preferred leaders are evened out in the same way: in the topic first, then in the cluster.
 // Ties are broken at random, so that a broker does not always have the same followers.
 //
-// Rebalance and Drain plan the moves of existing replicas, by the same order.
+// Rebalance and Drain plan the moves of existing replicas, by the same order. No plan puts
+// a replica on a disk that lacks room for it (see Disks).
+//
+// # By load
+//
+// RebalanceByLoad works on the same layout, under the same rules for racks, cordons and limits:
+//
+//  1. It relieves the disks that are above FullDisk (relief.go).
+//  2. It shifts traffic until each broker is within the Tolerance of its mean (traffic.go). A step is
+//     one transfer, a swap (shift.go) or a chain of leader changes (chain.go). Steps that keep the
+//     counts even come first, and of those the ones that copy nothing.
+//  3. It evens out the counts as Rebalance does, with the partitions that do no harm to the load.
+//  4. It drops a plan that relieves no disk and gains less than MinGain.
 //
 // The package does no I/O and reads no clock. The same input and seed give the same plan.
 package placement

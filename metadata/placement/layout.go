@@ -21,6 +21,13 @@ type layout struct {
 	// room tracks the brokers' replica limits. A moving replica counts on both its source and its target broker, so that the
 	// moves can run in any order without exceeding a limit.
 	room Capacity
+
+	disks      [][]Disk // by broker
+	lackedRoom bool     // a move was ruled out because of a disk
+
+	traffic  *traffic            // nil in a plan by count
+	harmless func(transfer) bool // if set, counts are evened out only by the transfers that it accepts
+	journal  *[]journalEntry     // set during an attempt
 }
 
 // counts holds the number of replicas and of preferred leaders for each broker.
@@ -33,12 +40,14 @@ type topicLoad struct {
 
 type plannedPartition struct {
 	PlacedPartition
-	topic  *topicLoad
-	on     []int
-	reason MoveReason
+	topic    *topicLoad
+	on       []int
+	reason   MoveReason
+	served   []int64       // ReplicaLoad.Served, in the order of on
+	newDisks map[int]*Disk // by broker, for the replicas that the plan adds
 }
 
-func newLayout(members []Member, partitions []PlacedPartition, capacity Capacity) *layout {
+func newLayout(members []Member, partitions []PlacedPartition, capacity Capacity, disks Disks) *layout {
 	l := &layout{members: slices.Clone(members), room: maps.Clone(capacity)}
 	index := map[cluster.BrokerID]int{}
 	for b, m := range members {
@@ -52,11 +61,16 @@ func newLayout(members []Member, partitions []PlacedPartition, capacity Capacity
 			}
 			on[n] = index[id]
 		}
-		l.parts = append(l.parts, &plannedPartition{PlacedPartition: p, on: on})
+		served := make([]int64, len(on))
+		for n, r := range p.Load.Replicas {
+			served[n] = r.Served
+		}
+		l.parts = append(l.parts, &plannedPartition{PlacedPartition: p, on: on, served: served})
 	}
 	for b, m := range l.members {
 		l.racks = append(l.racks, slices.IndexFunc(l.members, func(o Member) bool { return o.Rack == m.Rack }))
-		if m.Running && !m.Leaving {
+		l.disks = append(l.disks, slices.Clone(disks[m.ID]))
+		if l.mayLead(b) {
 			l.leading = append(l.leading, b)
 			if !m.Cordoned {
 				l.open = append(l.open, b)
@@ -97,12 +111,20 @@ func (l *layout) addToCounts(p *plannedPartition, n int) {
 
 // move moves p's replica between two brokers. If the target already has a replica, the two swap positions in the replica list.
 func (l *layout) move(p *plannedPartition, from, to int, why MoveReason) {
+	if l.journal != nil {
+		*l.journal = append(*l.journal, journalEntry{transfer{p, from, to}, p.reason})
+	}
+	if l.traffic != nil {
+		l.traffic.record(transfer{p, from, to})
+	}
 	l.addToCounts(p, -1)
 	i, j := slices.Index(p.on, from), slices.Index(p.on, to)
 	p.on[i] = to
 	if j >= 0 {
 		p.on[j] = from
+		p.served[i], p.served[j] = p.served[j], p.served[i]
 	} else {
+		l.moveBetweenDisks(p, from, to)
 		l.reserveCapacity(p, from, -1)
 		l.reserveCapacity(p, to, 1)
 	}
@@ -137,10 +159,19 @@ func (l *layout) replicasInRack(p *plannedPartition, brokerIndex int) (n int) {
 	return n
 }
 
-// mayMove reports whether a move keeps the spread over racks, and the target has capacity.
+// mayMove reports whether a move keeps the spread over racks, and the target has capacity and room.
 func (l *layout) mayMove(p *plannedPartition, from, to int) bool {
-	id := l.members[to].ID
-	return l.keepsRackSpread(p, from, to) && (l.room.Remaining(p.Topic, id) > 0 || slices.Contains(p.Replicas, id))
+	return l.keepsRackSpread(p, from, to) && l.isHarmless(p, from, to) && l.withinLimit(p, to) && l.fitsOnDisk(p, to)
+}
+
+// mayHandOver reports whether another replica may become the preferred leader.
+func (l *layout) mayHandOver(p *plannedPartition, from, to int) bool {
+	return slices.Contains(p.on, to) && l.isHarmless(p, from, to)
+}
+
+func (l *layout) withinLimit(p *plannedPartition, b int) bool {
+	id := l.members[b].ID
+	return l.room.Remaining(p.Topic, id) > 0 || slices.Contains(p.Replicas, id)
 }
 
 // keepsRackSpread reports whether a replica can move without harm to the spread over racks.

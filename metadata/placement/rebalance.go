@@ -25,6 +25,8 @@ type PlacedPartition struct {
 	Bytes int64
 	// Pinned says that the partition counts towards the brokers' load, but must not move.
 	Pinned bool
+	// Load has no effect on Rebalance and Drain.
+	Load Load
 }
 
 // MoveReason says why a partition is moved. If several reasons apply, the lowest value is reported.
@@ -34,13 +36,18 @@ type MoveReason int8
 const (
 	BrokerLeaves MoveReason = iota + 1
 	RackSpread
+	DiskRelief
+	TrafficBalance
 	TopicBalance
 	BrokerBalance
 	LeaderBalance
 )
 
 func (r MoveReason) String() string {
-	return [...]string{"", "a broker leaves", "spread over racks", "topic's replicas", "brokers' totals", "leaders"}[r]
+	return [...]string{
+		"", "a broker leaves", "spread over racks", "a full disk", "traffic",
+		"topic's replicas", "brokers' totals", "leaders",
+	}[r]
 }
 
 // Move gives a partition other replicas, or another preferred leader.
@@ -48,6 +55,8 @@ type Move struct {
 	PlacedPartition
 	Target []cluster.BrokerID
 	Reason MoveReason
+	// Dirs has the log directory with room on each added broker whose room is known.
+	Dirs map[cluster.BrokerID]cluster.DirectoryID
 }
 
 // Added returns the brokers that must copy the partition.
@@ -63,17 +72,21 @@ type StuckReplica struct {
 	Racks bool
 	// Full lists the brokers that would take the replica if they were below their limit.
 	Full []cluster.BrokerID
+	// NoSpace lists the brokers that would take the replica if it fitted on their disks.
+	NoSpace []cluster.BrokerID
 }
 
 // Plan lists moves in the order of the partitions that were given.
 type Plan struct {
 	Moves []Move
 	Stuck []StuckReplica
+	// LeftOut counts the further replicas that Rebalance would move if the disks had room.
+	LeftOut int
 }
 
 // Drain plans only the moves that empty the leaving brokers.
-func Drain(members []Member, partitions []PlacedPartition, capacity Capacity) Plan {
-	l := newLayout(members, partitions, capacity)
+func Drain(members []Member, partitions []PlacedPartition, capacity Capacity, disks Disks) Plan {
+	l := newLayout(members, partitions, capacity, disks)
 	return l.plan(l.emptyLeavingBrokers())
 }
 
@@ -81,12 +94,27 @@ func Drain(members []Member, partitions []PlacedPartition, capacity Capacity) Pl
 // topic's replicas, the brokers' totals and the preferred leaders, in that order. The final counts differ by at most one,
 // as far as racks, capacity and (for leaders) replica placement allow. No step undoes an earlier one, and all repeat until
 // nothing improves. A second rebalance therefore moves nothing, unless the first has freed capacity on a full broker.
-func Rebalance(members []Member, partitions []PlacedPartition, capacity Capacity) Plan {
-	l := newLayout(members, partitions, capacity)
+func Rebalance(members []Member, partitions []PlacedPartition, capacity Capacity, disks Disks) Plan {
+	l := newLayout(members, partitions, capacity, disks)
 	stuck := l.emptyLeavingBrokers()
+	l.evenOutCounts()
+	plan := l.plan(stuck)
+	if l.lackedRoom {
+		steps := l.steps
+		clear(l.disks)
+		l.evenOutReplicas()
+		plan.LeftOut = l.steps - steps
+	}
+	return plan
+}
+
+func (l *layout) evenOutReplicas() {
 	l.repeatUntilStable(l.spreadOverRacks, l.balanceTopics, l.balanceReplicaTotals)
+}
+
+func (l *layout) evenOutCounts() {
+	l.evenOutReplicas()
 	l.repeatUntilStable(l.balanceLeaders, l.balanceTopicLeaders)
-	return l.plan(stuck)
 }
 
 func (l *layout) emptyLeavingBrokers() (stuck []StuckReplica) {
@@ -101,11 +129,16 @@ func (l *layout) emptyLeavingBrokers() (stuck []StuckReplica) {
 			}
 			s := StuckReplica{PlacedPartition: p.PlacedPartition, Broker: l.members[from].ID}
 			for _, b := range l.open {
-				if l.keepsRackSpread(p, from, b) {
+				switch {
+				case !l.keepsRackSpread(p, from, b):
+				case l.withinLimit(p, b):
+					s.NoSpace = append(s.NoSpace, l.members[b].ID)
+				default:
 					s.Full = append(s.Full, l.members[b].ID)
 				}
 			}
-			s.Racks = s.Full == nil && slices.ContainsFunc(l.open, func(b int) bool { return !slices.Contains(p.on, b) })
+			s.Racks = s.Full == nil && s.NoSpace == nil &&
+				slices.ContainsFunc(l.open, func(b int) bool { return !slices.Contains(p.on, b) })
 			stuck = append(stuck, s)
 		}
 	}
@@ -142,20 +175,23 @@ func (l *layout) balanceReplicaTotals() {
 }
 
 func (l *layout) balanceLeaders() {
-	l.newBalancer(l.parts, LeaderBalance, func(p *plannedPartition, _, to int) bool { return slices.Contains(p.on, to) }).evenOut(l.total.leaders, l.total.leaders)
+	l.newBalancer(l.parts, LeaderBalance, l.mayHandOver).evenOut(l.total.leaders, l.total.leaders)
 }
 
 // balanceTopicLeaders spreads each topic's preferred leaders evenly over the brokers. If a change unbalances the brokers' total
 // leader counts, it is kept only if moving other leaders can restore that balance.
 func (l *layout) balanceTopicLeaders() {
 	f := l.newBalancer(l.parts, LeaderBalance, func(p *plannedPartition, from, to int) bool {
-		return p.topic.leaders[from] > p.topic.leaders[to] && slices.Contains(p.on, to)
+		return p.topic.leaders[from] > p.topic.leaders[to] && l.mayHandOver(p, from, to)
 	})
 	total := l.total.leaders
 	for _, p := range l.parts {
 		for _, to := range p.on {
 			from := p.on[0]
 			if p.Pinned || p.topic.leaders[from] < p.topic.leaders[to]+2 || !slices.Contains(l.leading, from) || !slices.Contains(l.leading, to) {
+				continue
+			}
+			if !l.isHarmless(p, from, to) {
 				continue
 			}
 			undo := f.apply(transfer{p, from, to})
@@ -173,10 +209,17 @@ func (l *layout) plan(stuck []StuckReplica) Plan {
 		for _, b := range p.on {
 			m.Target = append(m.Target, l.members[b].ID)
 		}
-		if len(m.Added()) == 0 {
+		for b, d := range p.newDisks {
+			if m.Dirs == nil {
+				m.Dirs = map[cluster.BrokerID]cluster.DirectoryID{}
+			}
+			m.Dirs[l.members[b].ID] = d.ID
+		}
+		copies := len(m.Added()) > 0
+		if !copies && m.Reason != TrafficBalance {
 			m.Reason = LeaderBalance
 		}
-		if m.Reason != LeaderBalance || len(m.Target) > 0 && m.Target[0] != p.Replicas[0] {
+		if copies || (len(m.Target) > 0 && m.Target[0] != p.Replicas[0]) {
 			plan.Moves = append(plan.Moves, m)
 		}
 	}

@@ -87,8 +87,8 @@ func TestRebalanceEvensOut(t *testing.T) {
 		rng := rand.New(rand.NewPCG(seed, 29))
 		racks := 1 + rng.IntN(4)
 		s := smallSite(rng, racks)
-		s.carryOut(t, Rebalance(s.members, s.partitions, nil))
-		require.Empty(t, Rebalance(s.members, s.partitions, nil).Moves, "seed %d", seed)
+		s.carryOut(t, Rebalance(s.members, s.partitions, nil, nil))
+		require.Empty(t, Rebalance(s.members, s.partitions, nil, nil).Moves, "seed %d", seed)
 
 		group := func(m Member) string { return m.Rack }
 		if len(s.members)%racks == 0 { // racks of one size allow balance among all brokers
@@ -121,8 +121,8 @@ func TestPlansRespectBrokersAndPins(t *testing.T) {
 		for n := range s.partitions {
 			s.partitions[n].Pinned = rng.IntN(10) == 0
 		}
-		planner := []func([]Member, []PlacedPartition, Capacity) Plan{Drain, Rebalance}[seed%2]
-		plan := planner(s.members, s.partitions, nil)
+		planner := []func([]Member, []PlacedPartition, Capacity, Disks) Plan{Drain, Rebalance}[seed%2]
+		plan := planner(s.members, s.partitions, nil, nil)
 		s.carryOut(t, plan)
 		left := 0
 		for _, p := range s.partitions {
@@ -133,7 +133,7 @@ func TestPlansRespectBrokersAndPins(t *testing.T) {
 			}
 		}
 		require.Len(t, plan.Stuck, left, "seed %d", seed)
-		require.Empty(t, planner(s.members, s.partitions, nil).Moves, "seed %d", seed)
+		require.Empty(t, planner(s.members, s.partitions, nil, nil).Moves, "seed %d", seed)
 	}
 }
 
@@ -144,7 +144,7 @@ func TestANewBrokerGetsItsShareOfTheSmallest(t *testing.T) {
 		s.partitions = append(s.partitions, PlacedPartition{Topic: "t", Index: n, Bytes: int64(100 - n), Replicas: []cluster.BrokerID{first, (first + 1) % 3, (first + 2) % 3}})
 	}
 	var copied []int32
-	for _, m := range Rebalance(s.members, s.partitions, nil).Moves {
+	for _, m := range Rebalance(s.members, s.partitions, nil, nil).Moves {
 		if added := m.Added(); len(added) > 0 {
 			require.Equal(t, []cluster.BrokerID{3}, added)
 			copied = append(copied, m.Index)
@@ -157,8 +157,8 @@ func TestDrainSaysWhatIsMissing(t *testing.T) {
 	s := newSite(rand.New(rand.NewPCG(1, 1)), 4, 3, 3, 0, nil) // broker 3 shares rack 0
 	s.partitions = []PlacedPartition{{Topic: "t", Replicas: []cluster.BrokerID{0, 1, 2}}}
 	s.members[1].Leaving = true
-	require.Equal(t, []StuckReplica{{s.partitions[0], 1, true, nil}}, Drain(s.members, s.partitions, nil).Stuck)
-	require.Equal(t, []StuckReplica{{s.partitions[0], 1, false, nil}}, Drain(s.members[:3], s.partitions, nil).Stuck)
+	require.Equal(t, []StuckReplica{{s.partitions[0], 1, true, nil, nil}}, Drain(s.members, s.partitions, nil, nil).Stuck)
+	require.Equal(t, []StuckReplica{{s.partitions[0], 1, false, nil, nil}}, Drain(s.members[:3], s.partitions, nil, nil).Stuck)
 }
 
 // BenchmarkRebalance plans for 50 brokers, ten of them new, with 100,000 partitions.
@@ -167,7 +167,7 @@ func BenchmarkRebalance(b *testing.B) {
 		b.Run(fmt.Sprint("topics=", topics), func(b *testing.B) {
 			s := newSite(rand.New(rand.NewPCG(3, 1)), 50, 40, 3, topics, func() int { return 100_000 / topics })
 			for b.Loop() {
-				b.ReportMetric(float64(len(Rebalance(s.members, s.partitions, nil).Moves)), "moves")
+				b.ReportMetric(float64(len(Rebalance(s.members, s.partitions, nil, nil).Moves)), "moves")
 			}
 		})
 	}

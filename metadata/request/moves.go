@@ -84,6 +84,10 @@ type MovesStatus struct {
 	Pending []cluster.TopicPartition
 	Drains  []DrainStatus
 	Waits   []Wait
+	// UnknownRoom lists the brokers that get replicas although their room on disk is unknown.
+	UnknownRoom []cluster.BrokerID
+	// AutoState and AutoReason say why auto.rebalance.by=load does or does not act. They are empty without it.
+	AutoState, AutoReason string
 }
 
 // DrainStatus is the progress of one drain.
@@ -110,6 +114,7 @@ const (
 	WaitRoom         WaitCause = "no_room"
 	WaitRack         WaitCause = "no_room_in_rack"
 	WaitLimit        WaitCause = "replica_limit"
+	WaitDisk         WaitCause = "no_room_on_disk"
 	WaitVote         WaitCause = "vote"
 )
 

@@ -42,6 +42,7 @@ var requestTypes = typesByName(
 	RaiseCounters{},
 	Reassign{},
 	Rebalance{},
+	RebalanceByLoad{},
 	RecordCleanPoint{},
 	RecoverTopics{},
 	RegisterBroker{},

@@ -25,6 +25,7 @@ func (n *Node) runAction(ctx context.Context, caller authorizer.Rights, path str
 		recovery.ResumePath:  n.recoveries.Resume,
 
 		report.RebalancePath:       n.status.Rebalance,
+		report.RebalanceByLoadPath: n.status.RebalanceByLoad,
 		report.CancelRebalancePath: n.status.CancelRebalance,
 		report.DrainPath:           n.status.Drain,
 		report.CancelDrainPath:     n.status.CancelDrain,

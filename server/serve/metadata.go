@@ -11,6 +11,7 @@ import (
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 	"strandline/metadata/config"
+	"strandline/metadata/moves"
 	"strandline/metadata/node"
 	"strandline/metadata/request"
 	"strandline/tiering/rangecache"
@@ -29,7 +30,8 @@ func (n *Node) openDirectories(context.Context) (err error) {
 		FS: n.ballast, Dir: b.MetadataLogDir, Limits: n.cfg.RaftLimits, Broker: b, LogDirs: b.LogDirs, Logger: n.cfg.Logger.With("part", "metadata"),
 		Logs: logs, Bound: func() config.Broker { return n.cfg.Broker },
 		Mesh: n.mesh, Now: n.cfg.Now, Fatal: n.cfg.Failed, CheckJoin: n.checkJoiningNodeObjectStore, Disks: n.disks.Condition,
-		MoveSizes: func(ctx context.Context) request.Sizes { return n.status.MoveSizes(ctx) }, // a closure, because n.status is not set yet
+		MoveSizes:   func(ctx context.Context) request.Sizes { return n.status.MoveSizes(ctx) }, // a closure, because n.status is not set yet
+		LoadFigures: func(ctx context.Context) moves.Figures { return n.status.LoadFigures(ctx) },
 	})
 	if err != nil {
 		var dir *node.DirError

@@ -284,9 +284,7 @@ func (r *Reporter) answerProbe(ctx context.Context, probe report.ProbeRequest) r
 	} else if img.RestoreAwaitsResume() {
 		answer.Recovery = restoreWarning(img)
 	}
-	if store := r.storeStatus(); !store.OK && !r.Parts.Gate.TierIsOff() {
-		answer.StoreError = store.LastError
-	}
+	answer.StoreError = r.storeError()
 	answer.Unreached, answer.BadObjects = r.Parts.Lifecycle.UnreachableBrokers(ctx), r.countUnrepairableObjects()
 	if r.Parts.Follower != nil {
 		answer.AttachedWaiting = r.Parts.Follower.Waiting()
@@ -316,4 +314,12 @@ func (r *Reporter) answerProbe(ctx context.Context, probe report.ProbeRequest) r
 		answer.Copies = append(answer.Copies, c)
 	}
 	return answer
+}
+
+// storeError says why this broker cannot use the object store, or returns "".
+func (r *Reporter) storeError() string {
+	if store := r.storeStatus(); !store.OK && !r.Parts.Gate.TierIsOff() {
+		return store.LastError
+	}
+	return ""
 }

@@ -50,6 +50,7 @@ func (r *Reporter) RegisterPeerHandlers() {
 	sizesCall.register(r)
 	ledOffsetsCall.register(r)
 	replicaSizesCall.register(r)
+	loadCall.register(r)
 	trafficCall.register(r)
 	missingRightsCall.register(r)
 	clientsCall.register(r)

@@ -71,19 +71,31 @@ func (r *Reporter) MoveSizes(ctx context.Context) request.Sizes {
 var moveReasons = map[placement.MoveReason]report.MoveReason{
 	placement.BrokerLeaves: report.BrokerLeaves, placement.RackSpread: report.RackSpread, placement.TopicBalance: report.TopicBalance,
 	placement.BrokerBalance: report.BrokerBalance, placement.LeaderBalance: report.LeaderBalance,
+	placement.DiskRelief:     report.DiskRelief,
+	placement.TrafficBalance: report.TrafficBalance,
 }
 
 var errNoController = fmt.Errorf("%w: it reaches no controller; see `strandline cluster status`", ErrNotReady)
 
-func (r *Reporter) rebalancePlan(ctx context.Context, q Query) (report.RebalancePlan, error) {
+func (r *Reporter) rebalancePlan(ctx context.Context, q Query) (any, error) {
 	if q.Stale {
-		return report.RebalancePlan{}, errNoController
+		return nil, errNoController
 	}
 	sizes, unanswered := r.fetchReplicaCopySizes(ctx, q.img)
-	planned := moves.Rebalance(q.img, sizes, r.localReplicaLimit())
-	plan := report.RebalancePlan{Moves: []report.Move{}, Stuck: len(planned.Stuck), Unanswered: unanswered}
+	figures := r.LoadFigures(ctx)
+	survey := moves.NewSurvey(q.img, figures, sizes, r.localReplicaLimit())
+	planned := survey.ByCount()
+	plan := describePlan(q.img, planned)
+	plan.Unanswered, plan.UnknownRoom = unanswered, figures.UnknownRoom(planned.Moves)
+	plan.UndoesLoad = len(planned.Moves) > 0 && survey.CountUndoesLoad()
+	return redact(q.filter, plan), nil
+}
+
+// describePlan names all topics, so its result must be redacted.
+func describePlan(img *image.Image, planned placement.Plan) report.RebalancePlan {
+	plan := report.RebalancePlan{Moves: []report.Move{}, Stuck: len(planned.Stuck), LeftOut: planned.LeftOut}
 	var before, change replicaCounts
-	for _, p := range moves.Partitions(q.img, q.img.Movement().Drained, nil) {
+	for _, p := range moves.Partitions(img, img.Movement().Drained, nil) {
 		before.add(p.Replicas, 1)
 		if p.Pinned {
 			plan.Skipped++
@@ -94,9 +106,9 @@ func (r *Reporter) rebalancePlan(ctx context.Context, q Query) (report.Rebalance
 		change.add(m.Target, 1)
 		bytes := m.Bytes * int64(len(m.Added()))
 		plan.Bytes += bytes
-		plan.Moves = append(plan.Moves, report.Move{Topic: q.visibleName(m.Topic), Partition: m.Index, From: m.Replicas, To: m.Target, Bytes: bytes, Reason: moveReasons[m.Reason]})
+		plan.Moves = append(plan.Moves, report.Move{Topic: m.Topic, Partition: m.Index, From: m.Replicas, To: m.Target, Bytes: bytes, Reason: moveReasons[m.Reason]})
 	}
-	for _, m := range moves.Members(q.img, q.img.Movement().Drained) {
+	for _, m := range moves.Members(img, img.Movement().Drained) {
 		b := report.BrokerLoad{ID: m.ID, Rack: m.Rack, Replicas: before.replicas[m.ID], Leaders: before.leaders[m.ID]}
 		b.ReplicasAfter, b.LeadersAfter = b.Replicas+change.replicas[m.ID], b.Leaders+change.leaders[m.ID]
 		switch {
@@ -109,7 +121,7 @@ func (r *Reporter) rebalancePlan(ctx context.Context, q Query) (report.Rebalance
 		}
 		plan.Brokers = append(plan.Brokers, b)
 	}
-	return plan, nil
+	return plan
 }
 
 // localReplicaLimit returns how many replicas this broker may host. A single-node cluster's metadata does not record that.
@@ -158,6 +170,7 @@ func (r *Reporter) fetchReassignmentStatus(ctx context.Context, q Query) (reques
 
 func describeMoves(q Query, s request.MovesStatus) report.MoveProgress {
 	m := report.MoveProgress{Rebalancing: s.Rebalancing, Draining: []cluster.BrokerID{}, Left: len(s.Moving) + len(s.Pending), Rate: max(s.Rate, 0)}
+	m.UnknownRoom, m.LoadRun = s.UnknownRoom, describeLoadRun(q.img)
 	for _, d := range s.Drains {
 		m.Drains = append(m.Drains, report.DrainProgress{Node: d.Broker, Automatic: d.Automatic, Replicas: int(d.Replicas), Voter: d.Voter})
 		if !d.Done() {
@@ -222,11 +235,19 @@ func (r *Reporter) addReassignmentStatus(ctx context.Context, q Query, c *report
 			}
 		}
 	}
-	if c.Moves = nilIfIdle(describeMoves(q, known)); c.Moves == nil {
+	c.Moves, c.LoadRun = nilIfIdle(describeMoves(q, known)), describeLoadRun(q.img)
+	if c.Moves == nil && !r.mayBalanceByItself(q.img) {
 		return
 	}
-	if s, err := r.fetchReassignmentStatus(ctx, q); err == nil {
+	s, err := r.fetchReassignmentStatus(ctx, q)
+	if err != nil {
+		return
+	}
+	if c.Moves != nil {
 		c.Moves = nilIfIdle(describeMoves(q, s))
+	}
+	if s.AutoState != "" {
+		c.AutoBalance = &report.AutoBalance{State: s.AutoState, Reason: s.AutoReason}
 	}
 }
 

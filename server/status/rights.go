@@ -41,6 +41,8 @@ var endpointRights = map[string]access.Operation{
 
 	report.MovesPath:         access.Describe, // the same permission as ListPartitionReassignments
 	report.RebalancePlanPath: access.Describe,
+	report.LoadPath:          access.Describe,
+	report.LoadPlanPath:      access.Describe,
 }
 
 const noPermissionRequired = access.AnyOperation
@@ -61,6 +63,8 @@ var kafkaOnlyEndpoints = map[string]responseBuilder{
 
 	report.MovesPath:         jsonBuilder((*Reporter).moveProgress),
 	report.RebalancePlanPath: jsonBuilder((*Reporter).rebalancePlan),
+	report.LoadPath:          jsonBuilder((*Reporter).load),
+	report.LoadPlanPath:      jsonBuilder((*Reporter).loadPlan),
 }
 
 var errDenied = errors.New("not authorized")

@@ -19,7 +19,7 @@ func Command(c *client.Flags) *cobra.Command {
 	cmd := usage.AsCommandGroup(&cobra.Command{Use: "cluster", Short: "Show the cluster's state, elect leaders, move replicas and change its members and configs"})
 	c.AddTo(cmd)
 	cmd.AddCommand(newClusterStatus(c), newClusterElect(c), newRebalance(c), newDrain(c), newAddVoter(c), newRemoveVoter(c), newForgetCommand(c), newLogLevel(c))
-	cmd.AddCommand(newConfigCommand(c), newFeatureCommand(c))
+	cmd.AddCommand(newConfigCommand(c), newFeatureCommand(c), newLoad(c))
 	return cmd
 }
 
@@ -27,7 +27,8 @@ const statusHelp = `Show the nodes, the controller and the partitions that need 
 
 In JSON, underReplicated, underMinIsr, offline and moving are counts, and partitions has the
 details. Without a quorum, quorum is false and controller is -1. moves is there while a
-rebalance or a drain runs. A node's fields include:
+rebalance or a drain runs. loadRun is the latest rebalance by load, and autoBalance says why
+auto.rebalance.by=load does or does not act. A node's fields include:
 
   state            active, starting, stopping, fenced or unreachable
   findings         the parts of its note, each with code, text and any topics

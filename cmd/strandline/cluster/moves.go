@@ -18,6 +18,7 @@ import (
 	"strandline/admin/progress"
 	"strandline/admin/report"
 	"strandline/admin/usage"
+	"strandline/internal/cluster"
 	"strandline/metadata/request"
 )
 
@@ -41,6 +42,8 @@ type moveCommand struct {
 
 	query url.Values // the parameters of the rebalance or drain request
 	stall time.Duration
+
+	warnedOfRoom bool
 }
 
 func (m *moveCommand) addFlags(cmd *cobra.Command, cancelHelp string) {
@@ -80,9 +83,13 @@ func (m *moveCommand) retryWhileNoController(ctx context.Context, try func() err
 }
 
 func (m *moveCommand) requestAction(ctx context.Context, path string) error {
+	return m.requestActionInto(ctx, path, new(struct{}))
+}
+
+func (m *moveCommand) requestActionInto(ctx context.Context, path string, result any) error {
 	return m.retryWhileNoController(ctx, func() error {
 		return m.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {
-			return conn.RequestAction(ctx, conn.SeedBrokers()[0], path+"?"+m.query.Encode(), new(struct{}))
+			return conn.RequestAction(ctx, conn.SeedBrokers()[0], path+"?"+m.query.Encode(), result)
 		})
 	})
 }
@@ -106,6 +113,7 @@ func (m *moveCommand) awaitMoves(ctx context.Context, operation string, plannedB
 	for {
 		var now report.MoveProgress
 		err := m.getStatus(ctx, report.MovesPath, &now)
+		m.warnOfUnknownRoom(now.UnknownRoom)
 		switch {
 		case err == nil && done(now):
 			return now, nil
@@ -127,6 +135,13 @@ func (m *moveCommand) awaitMoves(ctx context.Context, operation string, plannedB
 		if !client.Pause(ctx, client.PollPause(w.mostLeft, min(max(time.Since(began)/20, 20*time.Millisecond), time.Second))) {
 			return now, w.incompleteError(operation, client.ExplainError(ctx.Err()))
 		}
+	}
+}
+
+func (m *moveCommand) warnOfUnknownRoom(brokers []cluster.BrokerID) {
+	if len(brokers) > 0 && !m.warnedOfRoom {
+		m.warnedOfRoom = true
+		m.Notef("warning: the room on the disks of broker %s is unknown, so the moves may not fit", output.IDList(brokers))
 	}
 }
 

@@ -19,6 +19,7 @@ import (
 
 func newRebalance(c *client.Flags) *cobra.Command {
 	m, execute := &moveCommand{Flags: c}, false
+	var by string
 	cmd := &cobra.Command{
 		Use: "rebalance", Short: "Even out replicas and leaders over the brokers", Args: usage.ExactArgs(0, "no argument"),
 		Long: "Even out replicas and leaders over the brokers.\n\n" +
@@ -27,22 +28,29 @@ func newRebalance(c *client.Flags) *cobra.Command {
 			"The plan evens out each topic's replicas, the brokers' totals and the leaders, to within one where\n" +
 			"the racks allow. Of equal choices, it moves the smaller partition. It leaves out partitions that are\n" +
 			"offline or below min ISR, and brokers that are down, drained or cordoned. A running rebalance goes\n" +
-			"on without a broker that has been down for 30 s.\n\n" + waitHelp +
-			"\nThe plan has moves and bytes. A move's reason is drain, racks, topic, brokers or leaders.",
-		Example: "  strandline cluster rebalance\n  strandline cluster rebalance --execute --rate 20MiB\n  strandline cluster rebalance --cancel",
+			"on without a broker that has been down for 30 s. A move that does not fit on a disk is left out.\n\n" +
+			byLoadHelp + waitHelp +
+			"\nThe plan has moves and bytes. A move's reason is drain, racks, disk, traffic, topic, brokers or leaders.",
+		Example: "  strandline cluster rebalance\n  strandline cluster rebalance --execute --rate 20MiB\n" +
+			"  strandline cluster rebalance --by load\n  strandline cluster rebalance --cancel",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			switch err := m.readFlags(cmd); {
 			case err != nil:
 				return err
+			case by != "count" && by != "load":
+				return usage.Errorf("--by %q: want count or load", by)
 			case m.cancel && execute:
 				return usage.Errorf("give --execute or --cancel, not both")
 			case m.cancel:
 				return m.cancelRebalance(cmd.Context())
+			case by == "load":
+				return m.rebalanceByLoad(cmd.Context(), execute)
 			}
 			return m.rebalance(cmd.Context(), execute)
 		},
 	}
 	cmd.Flags().BoolVar(&execute, "execute", false, "carry the plan out")
+	cmd.Flags().StringVar(&by, "by", "count", "what to even out: count or load")
 	m.addFlags(cmd, "stop the rebalance and take its unfinished moves back")
 	return cmd
 }
@@ -72,6 +80,11 @@ func (m *moveCommand) rebalance(ctx context.Context, execute bool) error {
 	for _, n := range silent {
 		m.Notef("warning: broker %s did not answer, so the sizes of its partitions are missing: %s", output.IDList(n.Nodes), n.Text)
 	}
+	m.warnOfUnknownRoom(plan.UnknownRoom)
+	if plan.UndoesLoad {
+		m.Notef("warning: this plan only counts replicas, and would undo the balance by load; see `%s`",
+			m.Command("cluster rebalance --by load"))
+	}
 	if !execute || m.noWait || len(r.Brokers) == 1 { // otherwise awaitBalance prints this warning after the rebalance
 		m.warnOfAbsentBrokers(&plan, late)
 	}
@@ -79,14 +92,8 @@ func (m *moveCommand) rebalance(ctx context.Context, execute bool) error {
 	case len(r.Brokers) == 1:
 		r.Complete = execute
 		return m.Print(r, "A lone broker has nothing to even out.")
-	case !execute && len(r.Moves) == 0:
-		return m.Print(r, "Nothing to move.")
 	case !execute:
-		args := "cluster rebalance --execute"
-		if m.rate != "" {
-			args += " --rate " + output.ShellQuote(m.rate)
-		}
-		return m.Print(r, "Nothing was changed. To carry the plan out, run:\n  "+m.Command(args))
+		return m.printDryRun(r, "cluster rebalance --execute")
 	}
 	if err := m.requestAction(ctx, report.RebalancePath); err != nil {
 		return err
@@ -99,6 +106,17 @@ func (m *moveCommand) rebalance(ctx context.Context, execute bool) error {
 	}
 	r.Complete = true
 	return m.Print(r, "The rebalance is complete.")
+}
+
+// printDryRun ends a dry run with the command that carries its plan out.
+func (m *moveCommand) printDryRun(r rebalanceResult, args string) error {
+	if len(r.Moves) == 0 {
+		return m.Print(r, "Nothing to move.")
+	}
+	if m.rate != "" {
+		args += " --rate " + output.ShellQuote(m.rate)
+	}
+	return m.Print(r, "Nothing was changed. To carry the plan out, run:\n  "+m.Command(args))
 }
 
 // rebalanceEnded reports whether the rebalance is off and every running move belongs to a drain. It checks the moves because a
@@ -122,6 +140,10 @@ func (m *moveCommand) awaitBalance(ctx context.Context, plannedBytes int64) erro
 	}
 	if rest.Skipped > 0 {
 		m.Notef("warning: the rebalance has left out %s; see `strandline cluster status`", output.Pluralize(int64(rest.Skipped), "partition"))
+	}
+	if rest.LeftOut > 0 {
+		m.Notef("warning: the rebalance has left out %s for which the disks have no room",
+			output.Pluralize(int64(rest.LeftOut), "move"))
 	}
 	m.warnOfAbsentBrokers(&rest, nil)
 	return nil
@@ -153,6 +175,8 @@ var moveReasonTexts = []struct {
 }{
 	{report.BrokerLeaves, "to empty a drained broker"},
 	{report.RackSpread, "to spread replicas over racks"},
+	{report.DiskRelief, "to relieve a full disk"},
+	{report.TrafficBalance, "to even out traffic"},
 	{report.TopicBalance, "to even out a topic's replicas"},
 	{report.BrokerBalance, "to even out the brokers' totals"},
 	{report.LeaderBalance, "to even out the leaders"},
@@ -160,9 +184,18 @@ var moveReasonTexts = []struct {
 
 func printPlan(out io.Writer, p *report.RebalancePlan) error {
 	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
-	fmt.Fprintln(w, "broker\track\treplicas\tleaders\tnote")
+	fmt.Fprint(w, "broker\track\treplicas\tleaders\t")
+	if p.Load != nil {
+		fmt.Fprint(w, "traffic\tmean\tdisk kept\t")
+	}
+	fmt.Fprintln(w, "note")
 	for _, b := range p.Brokers {
-		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\n", b.ID, output.OrDash(output.SafeName(b.Rack)), beforeAfterText(b.Replicas, b.ReplicasAfter), beforeAfterText(b.Leaders, b.LeadersAfter), output.OrDash(string(b.Excluded)))
+		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t", b.ID, output.OrDash(output.SafeName(b.Rack)),
+			beforeAfterText(b.Replicas, b.ReplicasAfter), beforeAfterText(b.Leaders, b.LeadersAfter))
+		if p.Load != nil {
+			fmt.Fprint(w, loadColumns(b.Load))
+		}
+		fmt.Fprintln(w, output.OrDash(string(b.Excluded)))
 	}
 	if len(p.Moves) > 0 {
 		printMoves(w, p)
@@ -173,6 +206,13 @@ func printPlan(out io.Writer, p *report.RebalancePlan) error {
 	}
 	if p.Stuck > 0 {
 		fmt.Fprintf(w, "No broker can take %s of the drained brokers.\n", output.Pluralize(int64(p.Stuck), "replica"))
+	}
+	if p.LeftOut > 0 {
+		fmt.Fprintf(w, "The plan leaves out %s for which the disks have no room.\n",
+			output.Pluralize(int64(p.LeftOut), "move"))
+	}
+	if p.Load != nil {
+		printLoadNotes(w, p)
 	}
 	return w.Flush()
 }
@@ -201,9 +241,9 @@ func printMoves(w io.Writer, p *report.RebalancePlan) {
 	}
 }
 
-func beforeAfterText(before, after int) string {
+func beforeAfterText[T comparable](before, after T) string {
 	if before == after {
 		return fmt.Sprint(before)
 	}
-	return fmt.Sprintf("%d -> %d", before, after)
+	return fmt.Sprintf("%v -> %v", before, after)
 }

@@ -36,6 +36,9 @@ func printCluster(c *client.Flags, out io.Writer, s *report.Cluster) error {
 	if s.Moves != nil {
 		fmt.Fprintf(w, "moves\t%s\n", ops.MoveProgressText(s.Moves))
 	}
+	for _, text := range ops.BalanceTexts(s) {
+		fmt.Fprintf(w, "balance\t%s\n", text)
+	}
 	if t := ops.DamagedObjectsProblem(s); t != nil {
 		fmt.Fprintf(w, "tier\t%s\n\t%s\n", t.Cause, t.Remedy)
 	}

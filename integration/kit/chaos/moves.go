@@ -175,7 +175,7 @@ func (e episode) checkBalance() {
 		if plane == nil {
 			return errors.New("the node is not ready")
 		}
-		if left := moves.Rebalance(plane.Image(), nil, nil).Moves; len(left) > 0 {
+		if left := moves.NewSurvey(plane.Image(), nil, nil, nil).ByCount().Moves; len(left) > 0 {
 			return fmt.Errorf("it would move %+v", left)
 		}
 		return nil

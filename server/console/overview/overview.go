@@ -31,6 +31,7 @@ var views = page.NewViews(files, template.FuncMap{"votersText": cluster.VoterRea
 func Routes(mux *http.ServeMux) {
 	views.Mount(mux)
 	mux.HandleFunc("GET /{$}", serveOverview)
+	mux.HandleFunc("GET /console/load", serveLoad)
 	mux.HandleFunc("GET /console/traffic", serveTraffic)
 }
 
@@ -120,6 +121,9 @@ func (v *view) CertificatesExpire() bool {
 }
 
 func (v *view) Status() *report.Cluster { return &v.Cluster }
+
+// Balance says what balancing by load does.
+func (v *view) Balance() []string { return cluster.BalanceTexts(&v.Cluster) }
 
 // PartitionCount counts the partitions of all topics.
 func (v *view) PartitionCount() int { return v.Leaders + v.Offline }

@@ -1,0 +1,124 @@
+package status
+
+import (
+	"context"
+	"errors"
+	"net/url"
+	"time"
+
+	"strandline/admin/report"
+	"strandline/internal/cluster"
+	"strandline/metadata/config"
+	"strandline/metadata/image"
+	"strandline/metadata/moves"
+	"strandline/metadata/placement"
+	"strandline/metadata/request"
+)
+
+// loadPlan serves report.LoadPlanPath.
+func (r *Reporter) loadPlan(ctx context.Context, q Query) (any, error) {
+	plan, _, err := r.planByLoad(ctx, q)
+	return redact(q.filter, plan), err
+}
+
+// RebalanceByLoad makes a plan, has the controller carry it out, and returns it. If figures are missing, it only
+// returns what it lacks. It serves report.RebalanceByLoadPath.
+func (r *Reporter) RebalanceByLoad(ctx context.Context, query url.Values) (any, error) {
+	rate, err := parseRate(query)
+	if err != nil {
+		return nil, err
+	}
+	q, err := r.Query(ctx, "")
+	if err != nil {
+		return nil, err
+	}
+	plan, req, err := r.planByLoad(ctx, q)
+	if err != nil || plan.Load.Lacks != "" || len(plan.Brokers) == 1 {
+		return plan, err
+	}
+	if !plan.Load.Running {
+		plan.Load.Run = req.ID
+	}
+	req.Rate = rate
+	_, err = r.submit(ctx, req)
+	return plan, err
+}
+
+func (r *Reporter) planByLoad(ctx context.Context, q Query) (report.RebalancePlan, request.RebalanceByLoad, error) {
+	var none request.RebalanceByLoad
+	if q.Stale {
+		return report.RebalancePlan{}, none, errNoController
+	}
+	if why := q.img.LoadUnsupportedReason(); why != "" {
+		return report.RebalancePlan{}, none, errors.New(why)
+	}
+	if run := q.img.LoadRun(); run.State == image.LoadRunning {
+		plan := describePlan(q.img, placement.Plan{})
+		plan.Load = &report.LoadPlan{Run: run.ID, Running: true}
+		return plan, none, nil
+	}
+	figures, unanswered := loadCall.gather(ctx, r, q)
+	survey := moves.NewSurvey(q.img, figures, nil, r.localReplicaLimit())
+	planned := survey.ByLoad(nil)
+	plan := describePlan(q.img, planned.Plan)
+	plan.Unanswered, plan.UnknownRoom = unanswered, moves.Figures(figures).UnknownRoom(planned.Moves)
+	plan.Load = describeLoadPlan(q.img, planned, survey.Gaps)
+	for i, b := range plan.Brokers {
+		if before, ok := planned.Before.Brokers[b.ID]; ok {
+			after := planned.After.Brokers[b.ID]
+			plan.Brokers[i].Load = &report.LoadChange{
+				Traffic:      before.Traffic,
+				TrafficAfter: after.Traffic,
+				Mean:         after.Mean,
+				Disk:         before.Disk,
+				DiskAfter:    after.Disk,
+			}
+		}
+	}
+	return plan, survey.Request(planned, r.Now()), nil
+}
+
+func describeLoadPlan(img *image.Image, planned placement.LoadPlan, gaps []moves.Gap) *report.LoadPlan {
+	plan := &report.LoadPlan{
+		Lacks:          moves.DescribeGaps(gaps),
+		Imbalance:      planned.Before.Imbalance,
+		ImbalanceAfter: planned.After.Imbalance,
+		Dropped:        planned.Dropped,
+		Uneven:         planned.Uneven,
+	}
+	for _, gap := range gaps {
+		plan.WaitMs = max(plan.WaitMs, (gap.Wait + time.Millisecond - 1).Milliseconds())
+	}
+	for _, p := range planned.TooBusy {
+		plan.TooBusy = append(plan.TooBusy, report.BusyPartition{Topic: p.Topic, Partition: p.Index})
+	}
+	for t := range img.Topics() {
+		for _, p := range t.Partitions {
+			if p.Leader != p.Replicas[0] && !p.Reassigning() {
+				plan.Displaced++
+			}
+		}
+	}
+	return plan
+}
+
+func describeLoadRun(img *image.Image) *report.LoadRun {
+	run := img.LoadRun()
+	if run.State == "" {
+		return nil
+	}
+	return &report.LoadRun{
+		ID:      run.ID,
+		Running: run.State == image.LoadRunning,
+		Cause:   run.Cause,
+		Stop:    run.Stop,
+		EndedMs: run.EndedMs,
+	}
+}
+
+// mayBalanceByItself reports whether the controller may have auto.rebalance.by=load. The setting may be only in the
+// voters' files, but it raises the level.
+func (r *Reporter) mayBalanceByItself(img *image.Image) bool {
+	layers := config.Layers{Cluster: img.BrokerConfig(cluster.NoBroker), Static: r.Broker.Static}
+	return img.Clustered() && (img.Level() >= image.UpkeepLevel || config.EffectiveAutoRebalance(layers).ByLoad)
+}

@@ -1,0 +1,35 @@
+package status
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/admin/report"
+	"strandline/integration/kit/images"
+	"strandline/metadata/access"
+	"strandline/metadata/moves"
+)
+
+func TestLoadNamesOnlyWhatTheCallerMayDescribe(t *testing.T) {
+	bubble(t, func(k *kit) {
+		shop, payroll := k.topic("shop", images.Healthy(1)), k.topic("payroll", images.Healthy(1))
+		k.answer(1, loadCall.method, moves.BrokerFigures{Replicas: map[string]map[int32]moves.ReplicaFigures{
+			shop.Topic.String():    {0: {Leads: true, Written: 1 << 20, Consumed: 5, Bytes: 7}},
+			payroll.Topic.String(): {0: {Leads: true, Written: 2 << 20}},
+		}})
+		k.answer(2, loadCall.method, moves.BrokerFigures{})
+		require.Equal(k, "payroll", fetch[report.Load](k, report.LoadPath).Partitions[0].Topic)
+		require.Contains(k, fetch[report.RebalancePlan](k, report.LoadPlanPath).Load.Lacks, "broker 3")
+
+		k.answer(3, loadCall.method, moves.BrokerFigures{})
+		k.mayDescribe(map[access.ResourceType]string{access.Cluster: access.ClusterName, access.Topic: "shop"})
+		load := fetch[report.Load](k, report.LoadPath+"?top=1")
+		require.Equal(k, "shop", load.Partitions[0].Topic)
+		require.Equal(k, report.Carried{Written: 3 << 20, Served: 5, Bytes: 7}, load.Brokers[0].Carried)
+		plan := fetch[report.RebalancePlan](k, report.LoadPlanPath)
+		require.Equal(k, []report.BusyPartition{{}}, plan.Load.TooBusy)
+		require.Len(k, plan.Moves, 1)
+		require.NotEqual(k, "payroll", plan.Moves[0].Topic)
+	})
+}
