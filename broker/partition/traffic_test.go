@@ -18,7 +18,8 @@ func TestMovesAndCatchingUpAreNoLoad(t *testing.T) {
 	l := Leadership{Leader: self, LeaderEpoch: 1, Replicas: []cluster.BrokerID{self, 7, 8, 9}}
 	l.ISR, l.Adding = l.Replicas[:3], l.Replicas[2:3]
 	require.NoError(t, become(t.Context(), f.p, l))
-	f.append(f.batch(50))
+	_, err := f.try(f.batch(50), 1)
+	require.NoError(t, err)
 	require.Positive(t, measured().Rates[load.Written])
 	for _, follower := range []cluster.BrokerID{9, 8, 7} {
 		require.Zero(t, measured().Rates[load.Replicated])
