@@ -150,7 +150,7 @@ var table = map[string][]string{
 	"admin/release":    {},
 	"admin/units":      {},
 	"server/serve": {
-		"server/certificates",
+		"server/certificates", "metadata/moves",
 		"broker/mirror/fetcher", "broker/mirror/source", "broker/mirrorcoord",
 		"broker/bucket/forward", "broker/security/initialusers", "broker/security/relay", "server/httpauth",
 		"broker/quota", "broker/bucket/traffic", "schema/importer", "schema/registrycoord", "schema/rest",
