@@ -3,6 +3,7 @@ package recovery
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -119,6 +120,69 @@ func TestARestoreIsNoticedOnceTheStoreAnswers(t *testing.T) {
 	require.Equal(t, want, s.records("t"))
 	s.run("tier", "resume")
 	s.requireNoRestore()
+}
+
+func TestALoneRepairDoesNotMissATopicThatWasTieredLater(t *testing.T) {
+	t.Parallel()
+	_, store := folderStore(t)
+	s := startSite(t, 1, store)
+	s.create("t", 1, "remote.storage.enable=false")
+	s.create("other", 1)
+	s.flush()
+	restore := s.snapshotDisks()
+	s.run("topic", "alter", "t", "--config", "remote.storage.enable=true")
+	s.fill("t", 1, 1, "late")
+	s.flush("t")
+	want := s.records("t")
+	restore()
+	require.NoError(t, os.Remove(filepath.Join(s.Node(1).Dir, "metadata", "remote-claim.json")))
+	s.Start()
+	s.awaitRefusal("t", recovery.ErrStoreAhead)
+	s.recover("--execute")
+	require.Equal(t, want, s.records("t"))
+}
+
+func TestARestoredBrokerWithALaterClaimNamesTheRemedy(t *testing.T) {
+	t.Parallel()
+	const remedy = "remove remote-claim.json"
+	_, store := folderStore(t)
+	s := startSite(t, 1, store)
+	s.create("t", 1)
+	s.flush()
+	restore := s.snapshotDisks()
+	s.KillAll()
+	s.Start()
+	s.flush()
+	restore()
+	s.Start()
+	kit.Eventually(t, kit.ClusterTimeout, remedy, func() bool { return strings.Contains(s.Node(1).Log(), remedy) })
+	require.Contains(t, strings.Join(s.recover("--execute").Warnings, "\n"), remedy)
+	s.run("tier", "resume")
+	s.awaitCheck(remedy)
+}
+
+func TestAnUnmountedStoreDoesNotHideARestore(t *testing.T) {
+	t.Parallel()
+	dir, store := folderStore(t)
+	s := startSite(t, 1, store)
+	s.create("t", 1)
+	s.fill("t", 1, 1, "early")
+	s.flush("t")
+	restore := s.snapshotDisks()
+	s.run("topic", "alter", "t", "--config", "deletion.protection=true")
+	s.flush("t")
+	restore()
+	away := filepath.Join(t.TempDir(), "away")
+	require.NoError(t, os.Rename(dir, away))
+	s.Start()
+	kit.Eventually(t, kit.ClusterTimeout, "the log names the remedy", func() bool {
+		return strings.Contains(s.Node(1).Log(), "mount its disk")
+	})
+	s.Node(1).Freeze()
+	require.NoError(t, os.RemoveAll(dir))
+	require.NoError(t, os.Rename(away, dir))
+	s.Node(1).Signal(syscall.SIGCONT)
+	s.awaitCheck(restoredText)
 }
 
 func TestARestoreIsNoticedAlthoughTheClaimLags(t *testing.T) {

@@ -283,6 +283,8 @@ func (r *Reporter) answerProbe(ctx context.Context, probe report.ProbeRequest) r
 		answer.Recovery = recoveryWarnings(img, hideEveryTopic)[0]
 	} else if img.RestoreAwaitsResume() {
 		answer.Recovery = restoreWarning(img)
+	} else if img.RestoreNumber() > 0 && r.Parts.Ownership.FoundDiskCopyAtStart() {
+		answer.Recovery = laterClaimWarning
 	}
 	answer.StoreError = r.storeError()
 	answer.Unreached, answer.BadObjects = r.Parts.Lifecycle.UnreachableBrokers(ctx), r.countUnrepairableObjects()

@@ -32,6 +32,10 @@ func recoveryWarnings(img *image.Image, isTopicHidden func(topic string) bool) (
 	return warnings
 }
 
+// laterClaimWarning names the next step for a restored broker that takes itself for a copy.
+const laterClaimWarning = "it uploads nothing, because a later run of it has claimed the store; if that run has " +
+	"ended for good, stop the broker, remove remote-claim.json from its metadata.log.dir, and start it again"
+
 // restoreWarning names the next step for a cluster on restored disks.
 func restoreWarning(img *image.Image) string {
 	const paused = "the disks were restored from a backup, so retention, compaction and deletion are paused; "

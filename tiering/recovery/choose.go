@@ -173,7 +173,7 @@ func (p *planner) chooseTopics() {
 		case !p.shouldRecover(t):
 		case holder == nil:
 			names[t.Name], chosen = t, true
-		case holder.existing != nil && holder.existing.Hold == cluster.NoHold && !slices.Contains(p.topics, holder):
+		case holder.existing != nil && !p.isJustRecovered(holder.existing) && !slices.Contains(p.topics, holder):
 			p.reportNameInUse(t)
 		case p.recoversAll && t.backup != nil && holder.backup != nil && holder.backup != t.backup && len(p.storeScan.topics[t.ID]) > 0:
 			p.addLoss(newFinding("name-is-in-use", t.Name), "the records of the old %s do not return, because a later cluster has used the name for another topic. "+
@@ -192,6 +192,11 @@ func (p *planner) chooseTopics() {
 			p.addObstacle(newFinding("store-lacks-the-topic", name), "the store has no topic %s, or it was deleted longer ago than remote.recovery.window.ms (%v)", name, p.window)
 		}
 	}
+}
+
+// isJustRecovered reports whether a topic's hold shows that a recovery brought it back. A restore holds every topic.
+func (p *planner) isJustRecovered(t *image.Topic) bool {
+	return t.Hold != cluster.NoHold && (p.inherits || !p.img.RestoreAwaitsResume())
 }
 
 // reportNameInUse reports that a topic cannot be recovered because an existing topic has its name. This blocks the recovery,

@@ -91,7 +91,11 @@ func (s *Service) plan(ctx context.Context, j *job, owner location.Owner, final 
 	if len(j.Names) == 0 {
 		v.later = s.laterSnapshot(v.img, v.latestSnapshot())
 	}
-	return newPlan(v, j.Request, s.cfg.Broker, s.cfg.Store.Location().String()), nil
+	p := newPlan(v, j.Request, s.cfg.Broker, s.cfg.Store.Location().String())
+	if p.plan.RestoredDisks && s.cfg.Ownership.FoundDiskCopyAtStart() {
+		p.warn(newFinding("later-run-has-the-store"), laterClaimText)
+	}
+	return p, nil
 }
 
 func (p *planner) obstacleError() error {

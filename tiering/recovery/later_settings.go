@@ -16,16 +16,19 @@ import (
 	"strandline/metadata/request"
 )
 
+const (
+	minLagKey = "min.compaction.lag.ms"
+	maxLagKey = "max.compaction.lag.ms"
+)
+
 // planLaterSettings gives the topics on restored disks the protection and the longer retention that they got after the
 // backup. Otherwise `tier resume` would apply the backup's retention. It warns of each difference that it finds.
 func (p *planner) planLaterSettings() {
 	later := map[cluster.TopicID][]map[string]string{}
 	if p.later != nil {
 		p.warnOfRevokedRights()
-		if window := config.RecoveryWindow(p.later.BrokerConfigs, 0); window > p.window {
-			p.warn(newFinding("later-window-is-longer"), "remote.recovery.window.ms was later raised to %d; set that "+
-				"with `strandline cluster config set` before `strandline tier resume`", window.Milliseconds())
-		}
+		p.reportUndeletedTopics()
+		p.planLaterWindow()
 		for _, t := range p.later.Topics {
 			later[cluster.TopicID(t.ID)] = []map[string]string{mergeConfigs(t.Inherited, t.Configs)}
 		}
@@ -33,7 +36,7 @@ func (p *planner) planLaterSettings() {
 	chosen := map[cluster.TopicID]*foundTopic{}
 	for _, t := range p.topics {
 		chosen[t.ID] = t
-		if t.ahead && t.manifest != nil && config.IsProtected(t.manifest.Configs) {
+		if t.ahead && t.manifest != nil && (config.IsProtected(t.manifest.Configs) || p.img.RestoreAwaitsRecovery()) {
 			later[t.ID] = append(later[t.ID], t.manifest.Configs)
 		}
 	}
@@ -45,6 +48,35 @@ func (p *planner) planLaterSettings() {
 		if found := chosen[t.ID]; found != nil {
 			found.Configs = configs
 		}
+	}
+}
+
+// planLaterWindow brings back a recovery window that was raised after the backup.
+func (p *planner) planLaterWindow() {
+	if config.RecoveryWindow(p.later.BrokerConfigs, 0) <= p.window {
+		return
+	}
+	value := p.later.BrokerConfigs[config.RecoveryWindowKey]
+	p.planConfigChange("", map[string]string{config.RecoveryWindowKey: value})
+	p.warn(newFinding("recovery-window-returns"),
+		"the cluster gets its later %s=%s back from the store", config.RecoveryWindowKey, value)
+}
+
+// reportUndeletedTopics names the topics whose deletion was undone after the backup. The restored disks still list
+// them as deleted, so their objects would go after `tier resume`.
+func (p *planner) reportUndeletedTopics() {
+	exists := map[cluster.TopicID]bool{}
+	for _, t := range p.later.Topics {
+		exists[cluster.TopicID(t.ID)] = true
+	}
+	for _, d := range p.deleted {
+		if !exists[d.Topic] || p.later.CreatedMs <= d.DeletedMs {
+			continue
+		}
+		p.addLoss(newFinding("undeleted-topic-is-deleted-again", d.Name),
+			"%[1]s was undeleted after the backup, and `tier resume` would delete its records. To keep them, first "+
+				"run `strandline tier recover --topic %[1]s --execute`. That needs a %[2]s that reaches back to %[3]s",
+			d.Name, config.RecoveryWindowKey, time.UnixMilli(d.DeletedMs).UTC().Format(time.RFC3339))
 	}
 }
 
@@ -93,6 +125,11 @@ func (p *planner) configsThatKeepMore(t *image.Topic, own, later map[string]stri
 		// Nothing expired under that policy. The policy itself is not taken if it would start compaction.
 		later = mergeConfigs(later, map[string]string{"retention.ms": "-1", "retention.bytes": "-1"})
 	}
+	forever := strconv.FormatInt(math.MaxInt64, 10)
+	if policy, set := later[policyKey]; set && !strings.Contains(policy, "compact") {
+		// Nothing was compacted under that policy. The policy itself is not taken if it would start retention.
+		later = mergeConfigs(later, map[string]string{minLagKey: forever, maxLagKey: forever})
+	}
 	for _, key := range config.RetentionKeys {
 		value, set := later[key]
 		one := map[string]string{key: value}
@@ -106,9 +143,8 @@ func (p *planner) configsThatKeepMore(t *image.Topic, own, later map[string]stri
 			own = longer
 		}
 	}
-	const maxLagKey = "max.compaction.lag.ms"
-	if taken["min.compaction.lag.ms"] != "" && cmp.Or(own[maxLagKey], later[maxLagKey]) != "" {
-		taken[maxLagKey] = cmp.Or(later[maxLagKey], strconv.FormatInt(math.MaxInt64, 10)) // never below the minimum
+	if taken[minLagKey] != "" && cmp.Or(own[maxLagKey], later[maxLagKey]) != "" {
+		taken[maxLagKey] = cmp.Or(later[maxLagKey], forever) // never below the minimum
 	}
 	return taken
 }

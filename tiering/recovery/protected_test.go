@@ -7,7 +7,9 @@ import (
 
 	"strandline/broker/storage/locallog"
 	"strandline/internal/cluster"
+	"strandline/metadata/catalog"
 	"strandline/metadata/config"
+	"strandline/metadata/image"
 	"strandline/metadata/request"
 	"strandline/tiering/manifest"
 )
@@ -39,6 +41,9 @@ func TestRestoredDisksGetALaterProtectionBack(t *testing.T) {
 		Kind: request.TopicResource, Name: "t", Ops: []request.ConfigOp{{Key: config.ProtectionKey, Value: "true"}, {Key: "retention.ms", Value: "-1"}},
 	}}, p.configs)
 	require.True(t, p.plan.Topics[0].Protected)
+
+	w.do(image.RestoreRecords(1, request.RestoreNoticed)...)
+	require.Len(t, plan(map[string]string{"retention.ms": "-1"}).configs, 1, "the snapshot may lag behind the manifest")
 }
 
 func TestARepairNamesProtectedTopicsAmongItsLosses(t *testing.T) {
@@ -50,6 +55,7 @@ func TestARepairNamesProtectedTopicsAmongItsLosses(t *testing.T) {
 
 func TestRestoredDisksTakeWhatKeepsMoreFromTheSnapshot(t *testing.T) {
 	type configs = map[string]string
+	const forever = "9223372036854775807"
 	for name, c := range map[string]struct{ backup, later, want configs }{
 		"unchanged": {configs{"retention.ms": "5"}, configs{"retention.ms": "5"}, nil},
 		"compacted": {configs{policyKey: "compact"}, configs{policyKey: "compact"}, nil},
@@ -57,6 +63,7 @@ func TestRestoredDisksTakeWhatKeepsMoreFromTheSnapshot(t *testing.T) {
 		"longer":    {configs{"retention.ms": "5"}, configs{"retention.ms": "6"}, configs{"retention.ms": "6"}},
 		"inherited": {configs{"retention.bytes": "5"}, nil, configs{"retention.bytes": "-1"}},
 		"policy":    {nil, configs{policyKey: "compact"}, configs{"retention.ms": "-1"}},
+		"whole log": {configs{policyKey: "compact"}, nil, configs{minLagKey: forever, maxLagKey: forever}},
 		"protected": {nil, configs{config.ProtectionKey: "true"}, configs{config.ProtectionKey: "true"}},
 	} {
 		w, later := newWorld(t, "c", 1, nil), newWorld(t, "c", 1, nil)
@@ -75,12 +82,48 @@ func TestRestoredDisksTakeWhatKeepsMoreFromTheSnapshot(t *testing.T) {
 	}
 }
 
-func TestRestoredDisksLearnOfALongerRecoveryWindow(t *testing.T) {
+func TestRestoredDisksGetALongerRecoveryWindowBack(t *testing.T) {
 	w := newWorld(t, "c", 1, nil)
 	v := w.survey(w)
 	v.later = v.latestSnapshot()
 	v.later.BrokerConfigs = map[string]string{"remote.recovery.window.ms": "86400000"}
-	warnings := newPlan(v, Request{}, w.broker, "").plan.Warnings
-	require.Len(t, warnings, 1)
-	require.Contains(t, warnings[0], "86400000")
+	want := []request.AlterConfig{{Kind: request.BrokerResource, Ops: opsThatSet(v.later.BrokerConfigs)}}
+	require.Equal(t, want, newPlan(v, Request{}, w.broker, "").configs)
+
+	v.later.BrokerConfigs[config.RecoveryWindowKey] = "1"
+	require.Empty(t, newPlan(v, Request{}, w.broker, "").configs)
+}
+
+func TestRestoredDisksNameChangedACLs(t *testing.T) {
+	w, later := newWorld(t, "c", 1, nil), newWorld(t, "c", 1, nil)
+	w.do(rows(denial("kept").Row(), denial("revoked").Row()))
+	later.do(rows(denial("kept").Row(), denial("new").Row()))
+	v := w.survey(later)
+	v.later = v.latestSnapshot()
+	const source = "by the store's snapshot of 1970-01-01T00:00:00Z, "
+	require.Equal(t, []string{
+		source + "these ACLs were deleted, and apply again: " + denial("revoked").String(),
+		source + "these ACLs were added, and no longer apply: " + denial("new").String(),
+	}, newPlan(v, Request{}, w.broker, "").plan.Warnings)
+}
+
+func TestRestoredDisksDoNotSilentlyDeleteAnUndeletedTopic(t *testing.T) {
+	w, later := newWorld(t, "c", 1, nil), newWorld(t, "c", 1, nil)
+	later.create("t", 1, nil)
+	v := w.survey(later)
+	v.later = v.latestSnapshot()
+	v.deleted = []catalog.DeletedTopic{{Topic: idOf("t"), Name: "t", Partitions: 1, DeletedMs: 5}}
+	require.NoError(t, newPlan(v, Request{}, w.broker, "").refusalError(), "the snapshot is older than the deletion")
+	v.later.CreatedMs = 6
+	require.ErrorIs(t, newPlan(v, Request{}, w.broker, "").refusalError(), errDataLossNotAccepted)
+}
+
+func TestRestoredDisksRefuseATopicWhoseNameIsInUse(t *testing.T) {
+	w := newWorld(t, "c", 1, nil)
+	w.recoverTopic("t")
+	w.do(w.img.PartlyRecoveredRecords(false)...)
+	w.do(image.RestoreRecords(1, request.RestoreNoticed)...)
+	v := w.survey()
+	v.partition(cluster.TopicPartition{Topic: idOf("successor")}).name = "t"
+	require.ErrorContains(t, newPlan(v, Request{Names: []string{"t"}}, w.broker, "").obstacleError(), "is in use")
 }

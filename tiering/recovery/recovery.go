@@ -200,13 +200,16 @@ func (r *Recovery) Run(
 	if err != nil {
 		return false, fmt.Errorf("repairing metadata.log.dir (the next start continues): %w", err)
 	}
+	comparedAll := storeErr == nil
 	if storeErr == nil {
-		if err := r.reportUnknownTopics(ctx, store); err != nil {
+		tieredLater, err := r.reportUnknownTopics(ctx, store)
+		if err != nil {
 			r.cfg.Logger.Warn("the object store could not be searched for topics that this broker does not know", "err", err)
 		}
+		comparedAll = err == nil && !tieredLater // the repair has skipped the untiered topics
 	}
 	r.cfg.Logger.Info("metadata.log.dir matches the logs", "segments_restored", segments)
-	r.final = o.AcceptLoss || (storeErr == nil && (r.behind || o.Rescan || check.foundDiskCopy()))
+	r.final = o.AcceptLoss || (comparedAll && (r.behind || o.Rescan || check.foundDiskCopy()))
 	return r.behind || segments > 0, nil
 }
 

@@ -29,6 +29,8 @@ import (
 // restoreFoundFile is in metadata.log.dir from the finding of a restore until the metadata has it; see FORMAT.md.
 const restoreFoundFile = "restore-found"
 
+var errStoreUnmounted = errors.New("the store's directory lacks this cluster's objects")
+
 // History knows which commands led to this node's metadata; *node.Node implements it.
 type History interface {
 	HistoryPoint() image.HistoryPoint
@@ -53,6 +55,8 @@ type RestoreCheckConfig struct {
 type RestoreCheck struct {
 	cfg           RestoreCheckConfig
 	recordRemoved bool
+	acceptsLoss   bool
+	storeWasEmpty bool // only checkMounted uses it
 	cancel        context.CancelFunc
 	done          sync.WaitGroup
 
@@ -75,6 +79,7 @@ func StartRestoreCheck(ctx context.Context, cfg RestoreCheckConfig) *RestoreChec
 	c := &RestoreCheck{
 		cfg:           cfg,
 		recordRemoved: cfg.Files.ClaimRecordRemoved(),
+		acceptsLoss:   cfg.Files.AcceptsLoss(),
 		responded:     make(chan struct{}),
 		failed:        make(chan struct{}, 1),
 		answered:      make(chan struct{}),
@@ -159,6 +164,9 @@ func (c *RestoreCheck) ask(ctx context.Context) (_ restoreFinding, err error) {
 		if c.earlier, err = c.cfg.Ownership.ReadEarlierClaim(ctx, attemptTimeout); err != nil {
 			return restoreFinding{}, err
 		}
+		if err := c.checkMounted(ctx); err != nil {
+			return restoreFinding{}, err
+		}
 		close(c.responded)
 	}
 	claimed, now := c.earlier.Metadata, c.cfg.History.HistoryPoint()
@@ -183,6 +191,37 @@ func (c *RestoreCheck) ask(ctx context.Context) (_ restoreFinding, err error) {
 		return restoreFinding{now.Restores + 1, "the store has an upload that the metadata lacks"}, nil
 	}
 	return restoreFinding{}, err
+}
+
+// checkMounted fails for a directory that had no owner despite this cluster's uploads, until this broker's claim shows
+// there. Its disk is probably not mounted. The broker writes a new owner object meanwhile, so the next start passes.
+func (c *RestoreCheck) checkMounted(ctx context.Context) error {
+	switch {
+	case c.earlier.Number > 0 || c.acceptsLoss || c.cfg.Store.Location().IsBucket():
+		return nil
+	case c.storeWasEmpty:
+		return errStoreUnmounted
+	case !c.hasUploads():
+		return nil
+	}
+	if _, found, err := c.cfg.Ownership.PeekOwner(ctx, attemptTimeout); err != nil || found {
+		return err
+	}
+	c.storeWasEmpty = true
+	c.cfg.Logger.Error("the store's directory seems empty, so uploads and the retention of tiered topics wait",
+		"store", c.cfg.Store.Location(), "remedy", "mount its disk; to go on with it as it is, restart the broker")
+	return errStoreUnmounted
+}
+
+func (c *RestoreCheck) hasUploads() bool {
+	img, known := c.cfg.Metadata.Image(), c.cfg.Metadata.Catalog()
+	for tp := range known.Partitions() {
+		t, exists := img.TopicByID(tp.Topic)
+		if sum, _ := known.Summary(tp); exists && t.Tiered && sum.LiveCount > 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // checkPoint finds a restore if the quorum lacks a command, unless an earlier finding explains that.

@@ -14,6 +14,10 @@ import (
 var errLaterSettings = errors.New("the disks were restored, and the store has later topic configs, rights " +
 	"or schemas; run `strandline tier recover --execute` first")
 
+// laterClaimText describes a restored broker that takes itself for a copy, and names the remedy.
+const laterClaimText = "a broker uploads nothing, because a later run of it has claimed the store; if that run has " +
+	"ended for good, stop each such broker, remove remote-claim.json from its metadata.log.dir, and start it again"
+
 // laterSnapshot returns stored if it may have changes that the restored disks lack, or else nil. stored may be nil.
 func (s *Service) laterSnapshot(img *image.Image, stored *backup.Snapshot) *backup.Snapshot {
 	if stored == nil || !img.RestoreAwaitsRecovery() || stored.ClusterID != img.ClusterID() {
@@ -30,6 +34,7 @@ func (s *Service) MaySupersede(stored *backup.Snapshot) error {
 	img := s.cfg.Metadata.Image()
 	v := &storeScan{
 		img:     img,
+		deleted: s.cfg.Metadata.Catalog().DeletedTopics(),
 		backups: []backup.Backup{{Snapshot: stored}},
 		later:   s.laterSnapshot(img, stored),
 	}
@@ -38,7 +43,7 @@ func (s *Service) MaySupersede(stored *backup.Snapshot) error {
 	}
 	p := newPlanner(v, Request{}, s.cfg.Broker, "")
 	p.planLaterSettings()
-	if len(p.plan.Warnings) > 0 || v.lacksSavedSchemas() {
+	if len(p.plan.Warnings) > 0 || len(p.plan.Lost) > 0 || v.lacksSavedSchemas() {
 		return errLaterSettings
 	}
 	return nil

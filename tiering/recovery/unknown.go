@@ -11,17 +11,17 @@ import (
 	"strandline/tiering/segmentobject"
 )
 
-// unknownTopicSearchTimeout bounds the search for unknown topics, which only produces warnings.
+// unknownTopicSearchTimeout bounds the search for unknown topics, which delays the start.
 const unknownTopicSearchTimeout = 10 * time.Second
 
 // reportUnknownTopics warns of each topic that has segments in the store and that the
 // repaired metadata does not know. It is not restored: it may belong to a copy of
-// this broker, and its name may be in use.
-func (r *Recovery) reportUnknownTopics(ctx context.Context, store objstore.Store) error {
+// this broker, and its name may be in use. tieredLater reports that a known, untiered topic has segments.
+func (r *Recovery) reportUnknownTopics(ctx context.Context, store objstore.Store) (tieredLater bool, _ error) {
 	img := r.cfg.Metadata.Image()
 	owner, found, err := location.NewOwnership(location.OwnershipConfig{Store: store}).PeekOwner(ctx, startupStoreResponseTimeout)
 	if err != nil || !found || owner.ClusterID != img.ClusterID() {
-		return err
+		return false, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, unknownTopicSearchTimeout)
 	defer cancel()
@@ -33,13 +33,20 @@ func (r *Recovery) reportUnknownTopics(ctx context.Context, store objstore.Store
 	for _, t := range r.cfg.Metadata.Catalog().DeletedTopics() {
 		settled[t.Topic] = true
 	}
-	return skimPartitions(ctx, w, w.Layout.Root(), func(tp cluster.TopicPartition, first objstore.Info) {
+	err = skimPartitions(ctx, w, w.Layout.Root(), func(tp cluster.TopicPartition, first objstore.Info) {
 		// A partition's segments sort before its other objects.
-		if _, isSegment := manifest.SegmentBase(first.Key); isSegment && !settled[tp.Topic] {
+		if _, isSegment := manifest.SegmentBase(first.Key); !isSegment {
+			return
+		}
+		if t, known := img.TopicByID(tp.Topic); known && !t.Tiered {
+			tieredLater = true
+		}
+		if !settled[tp.Topic] {
 			settled[tp.Topic] = true
 			r.reportUnknownTopic(ctx, w, tp, first)
 		}
 	})
+	return tieredLater, err
 }
 
 func (r *Recovery) reportUnknownTopic(ctx context.Context, w manifest.Writer, tp cluster.TopicPartition, segment objstore.Info) {
