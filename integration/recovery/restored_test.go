@@ -178,6 +178,10 @@ func TestAnUnmountedStoreDoesNotHideARestore(t *testing.T) {
 	kit.Eventually(t, kit.ClusterTimeout, "the log names the remedy", func() bool {
 		return strings.Contains(s.Node(1).Log(), "mount its disk")
 	})
+	s.Node(1).Restart(false) // a reboot is no decision to go on without the disk
+	kit.Eventually(t, kit.ClusterTimeout, "the next start names it too", func() bool {
+		return strings.Contains(s.Node(1).Log(), "mount its disk")
+	})
 	s.Node(1).Freeze()
 	require.NoError(t, os.RemoveAll(dir))
 	require.NoError(t, os.Rename(away, dir))

@@ -29,8 +29,6 @@ import (
 // restoreFoundFile is in metadata.log.dir from the finding of a restore until the metadata has it; see FORMAT.md.
 const restoreFoundFile = "restore-found"
 
-var errStoreUnmounted = errors.New("the store's directory lacks this cluster's objects")
-
 // History knows which commands led to this node's metadata; *node.Node implements it.
 type History interface {
 	HistoryPoint() image.HistoryPoint
@@ -191,37 +189,6 @@ func (c *RestoreCheck) ask(ctx context.Context) (_ restoreFinding, err error) {
 		return restoreFinding{now.Restores + 1, "the store has an upload that the metadata lacks"}, nil
 	}
 	return restoreFinding{}, err
-}
-
-// checkMounted fails for a directory that had no owner despite this cluster's uploads, until this broker's claim shows
-// there. Its disk is probably not mounted. The broker writes a new owner object meanwhile, so the next start passes.
-func (c *RestoreCheck) checkMounted(ctx context.Context) error {
-	switch {
-	case c.earlier.Number > 0 || c.acceptsLoss || c.cfg.Store.Location().IsBucket():
-		return nil
-	case c.storeWasEmpty:
-		return errStoreUnmounted
-	case !c.hasUploads():
-		return nil
-	}
-	if _, found, err := c.cfg.Ownership.PeekOwner(ctx, attemptTimeout); err != nil || found {
-		return err
-	}
-	c.storeWasEmpty = true
-	c.cfg.Logger.Error("the store's directory seems empty, so uploads and the retention of tiered topics wait",
-		"store", c.cfg.Store.Location(), "remedy", "mount its disk; to go on with it as it is, restart the broker")
-	return errStoreUnmounted
-}
-
-func (c *RestoreCheck) hasUploads() bool {
-	img, known := c.cfg.Metadata.Image(), c.cfg.Metadata.Catalog()
-	for tp := range known.Partitions() {
-		t, exists := img.TopicByID(tp.Topic)
-		if sum, _ := known.Summary(tp); exists && t.Tiered && sum.LiveCount > 0 {
-			return true
-		}
-	}
-	return false
 }
 
 // checkPoint finds a restore if the quorum lacks a command, unless an earlier finding explains that.
