@@ -14,7 +14,6 @@ import (
 	"strandline/internal/cluster"
 	"strandline/internal/finding"
 	"strandline/metadata/image"
-	"strandline/metadata/request"
 )
 
 const (
@@ -157,7 +156,7 @@ func (w *worker) promote(ctx context.Context, req PromotionRequest, checked mirr
 	p.Done, p.Failures = true, w.awaitWritable(ctx, checked.Topics)
 	p.Failures = append(p.Failures, checked.LateRecords(source.ends(ctx, checked.Topics))...)
 	if p.DeletesMirror {
-		if _, err := w.submit(ctx, request.DeleteMirror{Name: req.Mirror}); err != nil {
+		if err := w.Delete(ctx, req.Mirror); err != nil {
 			p.Failures = append(p.Failures, mirror.Finding("mirror-is-not-deleted", "the mirror may still exist (%v); run the command again", err))
 		}
 	}

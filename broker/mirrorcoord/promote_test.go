@@ -57,7 +57,8 @@ func TestPromotionKeepsTheOrderOfItsSteps(t *testing.T) {
 
 		// A regular round falls due during the standstill, and must wait until the end.
 		observation := []string{readConfigs, readOffsets, readStates, storeOffsets, readStates, readEnds}
-		want := slices.Concat(observation, []string{verifySchemas}, observation, []string{promoteTopics, askWritable, readEnds, deleteMirror})
+		change := []string{promoteTopics, askWritable, readEnds, skipSchemaIDs, deleteMirror}
+		want := slices.Concat(observation, []string{verifySchemas}, observation, change)
 		steps := w.recorded()
 		require.Equal(t, want, steps[:min(len(want), len(steps))])
 	})
@@ -301,7 +302,7 @@ func TestPromotionAsksASilentControllerTwice(t *testing.T) {
 		wantErr error
 		want    []string
 	}{
-		"the second attempt works": {[]error{unknown}, nil, []string{promoteTopics, promoteTopics, deleteMirror}},
+		"the second attempt works": {[]error{unknown}, nil, []string{promoteTopics, promoteTopics, skipSchemaIDs, deleteMirror}},
 		"both attempts fail":       {[]error{unknown, unknown}, unknown, []string{promoteTopics, promoteTopics}},
 		"a refusal is an answer":   {[]error{refused}, refused, []string{promoteTopics}},
 	} {
@@ -350,18 +351,22 @@ func TestPromotionWaitsForASlowLeader(t *testing.T) {
 }
 
 func TestSecondPromotionDeletesAMirrorThatWasLeft(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		w.fail(deleteMirror, request.ErrOutcomeUnknown)
-		p, err := w.brokers[1].Promote(t.Context(), wholeMirror)
-		require.NoError(t, err)
-		require.True(t, p.Done)
-		require.Equal(t, []finding.Code{"mirror-is-not-deleted"}, codesOf(p.Failures))
-		require.True(t, w.mirrorExists())
+	for _, step := range []string{skipSchemaIDs, deleteMirror} {
+		t.Run(step, func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				w.fail(step, request.ErrOutcomeUnknown)
+				p, err := w.brokers[1].Promote(t.Context(), wholeMirror)
+				require.NoError(t, err)
+				require.True(t, p.Done)
+				require.Equal(t, []finding.Code{"mirror-is-not-deleted"}, codesOf(p.Failures))
+				require.True(t, w.mirrorExists())
 
-		p, err = w.brokers[1].Promote(t.Context(), wholeMirror)
-		require.NoError(t, err)
-		requireWholeMirrorPromoted(t, w, p)
-	})
+				p, err = w.brokers[1].Promote(t.Context(), wholeMirror)
+				require.NoError(t, err)
+				requireWholeMirrorPromoted(t, w, p)
+			})
+		})
+	}
 }
 
 func TestFailoverNeedsNeitherSourceNorMirrorCoordinator(t *testing.T) {

@@ -97,7 +97,8 @@ func (c *Coordinator) currentMirror(ctx context.Context, name string) (request.M
 	return m, err
 }
 
-// endSchemas prepares the registry for the end of an import that may be incomplete.
+// endSchemas prepares the registry for the end of an import. Even a complete import lacks the ids that the source
+// has deleted permanently.
 func (c *Coordinator) endSchemas(ctx context.Context, m request.Mirror) error {
 	if m.Schemas == "" {
 		return nil

@@ -65,7 +65,7 @@ func TestMirroredSchemasKeepTheirIDs(t *testing.T) {
 			target.command("", strings.Fields("mirror "+end)...)
 			if promotes {
 				require.Equal(t, source.command("", "schema", "list"), target.command("", "schema", "list"))
-				require.Equal(t, late+1, target.mustRegister("local", "int"))
+				require.Equal(t, late+1001, target.mustRegister("local", "int"))
 			} else {
 				target.server.Restart(true)
 				require.Greater(t, target.mustRegister("local", "int"), id+1000)

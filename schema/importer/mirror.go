@@ -24,7 +24,7 @@ import (
 const (
 	checkTimeout   = 5 * time.Second
 	maxSchemaBytes = 256 << 20
-	// skippedIDs is how many ids the source may have given out since the last round.
+	// skippedIDs is how many ids the source may have given out above the highest imported one.
 	skippedIDs = 1000
 	// sessionExpiry is how long an unused session is kept.
 	sessionExpiry = 10 * time.Minute
@@ -97,8 +97,8 @@ func (m *Mirror) Copy(ctx context.Context, url string, properties map[string]str
 	return result.Refused, err
 }
 
-// SkipIDs must be called before a mirror of schemas ends without a promotion. Copied records
-// may use ids whose schemas have not arrived, and new schemas must not get those.
+// SkipIDs must be called before a mirror of schemas ends. Copied records may use ids whose schemas
+// have not arrived, or were deleted permanently, and new schemas must not get those.
 func (m *Mirror) SkipIDs(ctx context.Context) error { return m.skipIDs(ctx, skippedIDs) }
 
 func (m *Mirror) session(url string, properties map[string]string) (_ *session, err error) {
