@@ -106,6 +106,9 @@ type ShareStarts = map[string]map[int32]int64
 
 // ShareStarts asks a share group's coordinator for the start offsets that the group has.
 func (m *OffsetMirror) ShareStarts(ctx context.Context, groupID string) (ShareStarts, error) {
+	if _, exists := m.groups.cfg.Watch.Image().Topic(Topic); !exists {
+		return ShareStarts{}, nil
+	}
 	leader := m.coordinatorOf(groupID)
 	switch leader {
 	case cluster.NoBroker:

@@ -65,7 +65,7 @@ type Destination struct {
 	Access         access.Tables
 	ClusterConfigs map[string]string
 	GroupConfigs   func(group string) map[string]string
-	ShareStarts    map[string]ShareStarts // by group
+	ShareStarts    map[string]ShareStarts // by group; it lacks those whose coordinator did not answer
 }
 
 // CopiedTopic is a mirror topic. It is zero for a topic that is already promoted.

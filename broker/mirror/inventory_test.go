@@ -106,6 +106,9 @@ func TestAShareGroupIsNamedUntilItStartsAtTheSameOffsets(t *testing.T) {
 	for _, starts := range []map[int32]int64{{0: 4}, {0: 7}, {1: 5}} {
 		require.Contains(t, notes(starts), "other start offsets")
 	}
+	require.NotContains(t, notes(nil), "could not be read")
+	unanswered := ShareGroup{"a", map[string][]Queue{"jobs": queues}}.notes(emptyDestination(t, "", ""))
+	require.Contains(t, textOf(unanswered), "could not be read")
 	queues[1].Unread = true
 	require.NotEmpty(t, notes(map[int32]int64{0: 5}))
 }

@@ -29,6 +29,9 @@ type ShareStarts map[string]map[int32]int64
 func (g ShareGroup) notes(here Destination) []finding.Finding {
 	var left []string
 	caution := ""
+	if _, answered := here.ShareStarts[g.Name]; !answered {
+		caution = "; its start offsets here could not be read, so leave it if you have already moved it"
+	}
 	for _, topic := range slices.Sorted(maps.Keys(g.Topics)) {
 		starts := here.ShareStarts[g.Name][topic]
 		if !here.Chosen(topic) || isMoved(g.Topics[topic], starts) {

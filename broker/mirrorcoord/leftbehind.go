@@ -77,7 +77,7 @@ func (w *worker) leftBehind(ctx context.Context, req PromotionRequest, asked tim
 // shareStartsTimeout is short, because producers are stopped while a promotion runs.
 const shareStartsTimeout = 500 * time.Millisecond
 
-// shareStartsHere leaves out a group whose coordinator does not answer. The plan then names it as not moved.
+// shareStartsHere leaves out a group whose coordinator does not answer. The plan then says so.
 func (w *worker) shareStartsHere(ctx context.Context, groups []mirror.ShareGroup) map[string]mirror.ShareStarts {
 	ctx, cancel := context.WithTimeout(ctx, shareStartsTimeout)
 	defer cancel()
