@@ -21,17 +21,26 @@ func TestMakeClusterScript(t *testing.T) {
 	t.Run("secure", func(t *testing.T) { makeCluster(t, "SECURE=1") })
 }
 
-func makeCluster(t *testing.T, secure string) {
-	dir, port := filepath.Join(t.TempDir(), "50% of a folder"), kit.FreePorts(t, 9)
-	script := func() *exec.Cmd {
-		cmd := exec.Command("bash", "../../cmd/cluster.sh", kit.Binary(t))
-		cmd.Env = append(os.Environ(), secure, "CLUSTER_DIR="+dir, fmt.Sprint("CLUSTER_PORT=", port), "CLUSTER_ADMIN_PORT=0", "CLUSTER_SCHEMA_PORT=0")
-		return cmd
-	}
+// clusterScript returns the command behind make cluster.
+func clusterScript(t *testing.T, dir string, port int, secure string) *exec.Cmd {
+	cmd := exec.Command("bash", "../../cmd/cluster.sh", kit.Binary(t))
+	cmd.Env = append(os.Environ(), secure, "CLUSTER_DIR="+dir, fmt.Sprint("CLUSTER_PORT=", port),
+		"CLUSTER_ADMIN_PORT=0", "CLUSTER_SCHEMA_PORT=0")
+	return cmd
+}
+
+// startScript runs a script until the test ends. The returned function waits for a match in its output.
+func startScript(t *testing.T, script *exec.Cmd) func(pattern string) []string {
 	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
 	require.NoError(t, err)
 	defer log.Close()
-	printed := func(pattern string) (match []string) {
+	script.Stdout, script.Stderr = log, log
+	require.NoError(t, kit.StartChild(script))
+	t.Cleanup(func() {
+		_ = script.Process.Signal(syscall.SIGTERM)
+		_ = script.Wait()
+	})
+	return func(pattern string) (match []string) {
 		t.Helper()
 		kit.Eventually(t, kit.ClusterTimeout, "the script prints "+pattern, func() bool {
 			text, _ := os.ReadFile(log.Name())
@@ -40,13 +49,12 @@ func makeCluster(t *testing.T, secure string) {
 		})
 		return match
 	}
-	running := script()
-	running.Stdout, running.Stderr = log, log
-	require.NoError(t, kit.StartChild(running))
-	defer func() {
-		_ = running.Process.Signal(syscall.SIGTERM)
-		_ = running.Wait()
-	}()
+}
+
+func makeCluster(t *testing.T, secure string) {
+	dir, port := filepath.Join(t.TempDir(), "50% of a folder"), kit.FreePorts(t, 9)
+	running := clusterScript(t, dir, port, secure)
+	printed := startScript(t, running)
 	var pids []int
 	for _, number := range printed(`pid (\d+)\n(?s:.*)pid (\d+)\n(?s:.*)  pid (\d+)\n`)[1:] {
 		pid, _ := strconv.Atoi(number)
@@ -55,7 +63,7 @@ func makeCluster(t *testing.T, secure string) {
 	printed(`zone a  pid(?s:.*)zone b  pid(?s:.*)zone c  pid`)
 	printed(`node 3  \| .*broker ready`)
 
-	out, err := script().CombinedOutput()
+	out, err := clusterScript(t, dir, port, secure).CombinedOutput()
 	require.ErrorContains(t, err, "exit status 4")
 	require.Contains(t, string(out), fmt.Sprintf("port %d is in use", port))
 
