@@ -56,7 +56,7 @@ func (g *avroPairs) list(item func(int) versions) (out versions) {
 
 func (g *avroPairs) name() versions {
 	n := fmt.Sprint(max(0, len(g.names)-g.IntN(4)/3))
-	if kit.Long() { // among that many pairs, a name used twice meets the refusal in docs/known-issues.md
+	if kit.Long() { // among that many pairs, a name used twice meets the refusal in docs/schema-registry.md
 		n = fmt.Sprint(len(g.names))
 	}
 	name := g.pick("T"+n, "a.T"+n, "b.T"+n, "a.U"+n)

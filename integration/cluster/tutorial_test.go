@@ -44,7 +44,8 @@ func TestTutorial(t *testing.T) {
 func TestReadmeReadsFromTheTier(t *testing.T) {
 	t.Parallel()
 	kit.Tool(t, "kcat")
-	followPage(t, "../../README.md")
+	out := followPage(t, "../../README.md")
+	require.Regexp(t, `read back: [1-9]`, out)
 }
 
 // followPage runs a page's sh blocks in one shell beside make cluster, and returns their output.

@@ -55,7 +55,7 @@ func policyParse(t *testing.T, text string) (doc policyDocument) {
 	return doc
 }
 
-// policyUser makes a MinIO user with the commands of docs/deploy.md.
+// policyUser makes a MinIO user with the commands of docs/terraform.md.
 func policyUser(t *testing.T, store *kit.MinIO, policies ...string) (user string) {
 	t.Helper()
 	user, home := rand.Text()[:16], t.TempDir()

@@ -139,7 +139,7 @@ func TestUserDataGrowsOneBrokerToThree(t *testing.T) {
 	first.awaitHealth(1)
 	first.cli("kept\n", "produce", "events")
 
-	// The steps of docs/deploy.md: first the brokers, then the votes, then the files.
+	// The steps of docs/terraform.md: first the brokers, then the votes, then the files.
 	r.vars["hosts"], r.vars["voter_count"] = hosts, 1
 	r.run("apply", "-auto-approve")
 	machines := []*machine{first}

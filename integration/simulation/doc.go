@@ -157,4 +157,16 @@
 //   - Each partition holds all that the catalog had published, and nothing that was not
 //     written.
 //   - It then takes and uploads a new producer's records.
+//
+// # Examining a failure
+//
+// A failed seed keeps a folder:
+//
+//   - history.jsonl has every event.
+//   - nodes.log has the logs of all nodes, with lines for each FAULT and partition STATE.
+//   - stacks.txt has the stacks after a panic, a deadlock or a leaked goroutine.
+//
+// Code that holds a sync.Mutex while it waits for the disk, the network or a timer stops the fake
+// clock, and fails the seed. Use disk.Mutex or disk.RWMutex for a lock that is held over a call to
+// the disk.
 package simulation

@@ -1,4 +1,4 @@
-# A Strandline cluster in private subnets. docs/deploy.md explains its use.
+# A Strandline cluster in private subnets. docs/terraform.md explains its use.
 
 data "aws_region" "current" {}
 
