@@ -105,6 +105,8 @@ var nightlyTests = table{
 		"TestChaosWhileResizing",
 		// The gate runs the script without logins, and has the suite security.
 		"TestMakeClusterScript/secure",
+		// The printed commands of two pages. The gate has each command, and the steps that the script prints.
+		"TestTutorial", "TestReadmeReadsFromTheTier",
 		// Kafka's tools. The gate moves replicas and leaders through the same APIs.
 		"TestKafkaToolsMoveReplicasAndLeaders",
 	},
