@@ -100,6 +100,8 @@ manifests: ## copy the alerts into the Helm chart, and render terraform/kubernet
 	cp terraform/monitoring/alerts.yml terraform/helm/strandline/
 	$(call tool-path,helm) terraform/helm/plain/render.sh terraform
 
+# Another program's STORE may be in the environment. One on the command line overrides this line.
+STORE := $(filter minio,$(STORE))
 check-store:
 	@[[ '$(STORE)' =~ ^(minio)?$$ ]] || { echo "STORE=$(STORE): want minio, or nothing for a directory" >&2; exit 2; }
 

@@ -183,7 +183,7 @@ EOF
 }
 
 check_ports
-[ -z "$minio" ] || prepare_minio
+[ -z "$minio" ] || prepare_minio "$dir"
 mkdir -p "$dir"/{1,2,3} && root=$(CDPATH='' cd "$dir" && pwd) || exit 1
 if [ -n "$secure" ]; then
   "$binary" security init "$dir/security" --node "1=localhost:$(client_port 1)" --node "2=localhost:$(client_port 2)" \

@@ -17,9 +17,33 @@ minio_fail() {
   exit "$1"
 }
 
-# prepare_minio checks the ports, and sets minio_program. It writes no data.
+# refuse_second_minio keeps two MinIOs out of one folder, because MinIO takes no lock.
+refuse_second_minio() {
+  local pid port
+  [ -f "$1/minio.pid" ] && read -r pid port <"$1/minio.pid" || return 0
+  if kill -0 "$pid" 2>/dev/null && port_in_use "$port"; then
+    minio_fail 4 "port $port is in use by a MinIO that already runs on $1, as process $pid. Stop its make first"
+  fi
+}
+
+# ignore_other_stores keeps the user's settings for another store away from the brokers.
+# The variables would override minio_properties, and AWS's settings can fail every request.
+ignore_other_stores() {
+  local name
+  for name in STRANDLINE_REMOTE_STORE_{URL,ENDPOINT,REGION,PATH_STYLE,ACCESS_KEY_ID,SECRET_ACCESS_KEY,SESSION_TOKEN}; do
+    [ -z "${!name:-}" ] || minio_say "STORE=minio ignores $name"
+    unset "$name"
+  done
+  unset AWS_{PROFILE,DEFAULT_PROFILE,CA_BUNDLE,DEFAULTS_MODE,USE_FIPS_ENDPOINT,USE_DUALSTACK_ENDPOINT}
+  export AWS_CONFIG_FILE=/dev/null
+}
+
+# prepare_minio FOLDER checks the folder and the ports, and sets minio_program and the brokers' environment.
+# It writes no data.
 prepare_minio() {
   local p number='^[1-9][0-9]{0,4}$'
+  refuse_second_minio "$1"
+  ignore_other_stores
   if ! [[ $minio_port =~ $number ]] || ((minio_port > 65534)); then
     minio_fail 2 "MINIO_PORT=$minio_port: want a port number, as in 19000"
   fi
@@ -91,6 +115,7 @@ start_minio() {
   mkdir -p "$1/buckets/$minio_bucket" || exit 1 # on a single drive, a folder is a bucket
   spawn run_minio "$1"
   minio_pid=$spawned
+  echo "$minio_pid $minio_port" >"$1/minio.pid"
   until minio_ready; do
     if ! kill -0 "$minio_pid" 2>/dev/null || ((SECONDS > deadline)); then
       minio_fail 1 "MinIO has not started. $minio_log ends with:" "$(tail "$minio_log")"

@@ -18,7 +18,7 @@ stop() {
   minio_say "stopped; the data stays in $dir"
 }
 
-prepare_minio
+prepare_minio $dir
 mkdir -p $dir || exit 1
 { echo "# make run writes this file at every start." && minio_properties; } >$dir/store.properties || exit 1
 trap stop EXIT

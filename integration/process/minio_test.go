@@ -138,7 +138,9 @@ func TestMakeRunBuildsMinIOOnce(t *testing.T) {
 	require.Contains(t, refusal("INSTALLED="), "the build has failed")
 	require.NoDirExists(t, filepath.Join(c.dir, "data"))
 
+	c.env = append(c.env, "AWS_PROFILE=gone", "STRANDLINE_REMOTE_STORE_URL=s3://other")
 	interrupt := c.start("run")
+	require.Contains(t, refusal(fmt.Sprint("MINIO_PORT=", kit.FreePorts(t, 2))), "already runs on data/minio")
 	c.run("bash", "-ec", "echo x | strandline produce t; strandline tier flush")
 	require.Contains(t, refusal("STORE=minio"), fmt.Sprintf("port %d is in use", c.port))
 	require.Regexp(t, `(?s)minutes.*built in \d+ s.*s3://strandline/tier`, interrupt())
