@@ -37,7 +37,6 @@ func (l *mergedConfig) addDevDefaults(d Dev) error {
 		return fmt.Errorf("%s is set by %s, but the data of --dev is temporary, so the store would stay claimed by a cluster that is gone; "+
 			"add --data-dir FOLDER, or remove the key", storeKey, p.where)
 	}
-	l.warnOfLocalhost(d)
 	defaults := d.defaults(set)
 	switch logs, metadata := overrides(set, "log.dirs"), overrides(set, "metadata.log.dir"); {
 	case !d.Temporary:
@@ -56,6 +55,7 @@ func (l *mergedConfig) addDevDefaults(d Dev) error {
 			set[key] = Property{Value: value, Source: devSource, where: devSource}
 		}
 	}
+	l.warnOfAdvertisedDefault(d)
 	return nil
 }
 
@@ -111,32 +111,34 @@ func (d Dev) listenerDefaults(set map[string]Property, host string) map[string]s
 		_, address, _ := strings.Cut(listener, "://")
 		bound, _, _ := net.SplitHostPort(address)
 		if (bound == "" || net.ParseIP(bound).IsUnspecified()) && !isControllerListener(set, listener) {
-			wildcards = append(wildcards, listener)
+			wildcards = append(wildcards, withHost(listener, d.advertisedHost(set, bound)))
 		}
 	}
 	if len(wildcards) > 0 {
-		defaults["advertised.listeners"] = withHost(strings.Join(wildcards, ","), d.advertisedHost(set))
+		defaults["advertised.listeners"] = strings.Join(wildcards, ",")
 	}
 	return defaults
 }
 
 // advertisedHost returns the default host to advertise for a listener on all addresses.
-// Listeners that were written for Kafka's images get the host name, as they do there.
-func (d Dev) advertisedHost(set map[string]Property) string {
-	if d.HostName != "" && isFromKafkaVariable(set["listeners"]) {
+// One without a host in a variable of Kafka's images gets the host name, as it does there.
+// Kafka derives no name from 0.0.0.0, so that keeps localhost, which suits a published port.
+func (d Dev) advertisedHost(set map[string]Property, listenerHost string) string {
+	if d.HostName != "" && listenerHost == "" && isFromKafkaVariable(set["listeners"]) {
 		return d.HostName
 	}
 	return "localhost"
 }
 
-// warnOfLocalhost warns if a container was set up for Kafka, but names no listener. Kafka's images differ in what they
-// then advertise.
-func (l *mergedConfig) warnOfLocalhost(d Dev) {
-	named := overrides(l.set, "listeners") || overrides(l.set, "advertised.listeners")
+// warnOfAdvertisedDefault warns if a container that was set up for Kafka advertises a default.
+// No default suits both the host and other containers.
+func (l *mergedConfig) warnOfAdvertisedDefault(d Dev) {
+	advertised := l.set["advertised.listeners"]
 	forKafka := slices.ContainsFunc(slices.Collect(maps.Values(l.set)), isFromKafkaVariable)
-	if d.HostName != "" && forKafka && !named {
-		l.warn("advertised.listeners", "the broker advertises localhost:9092, which other containers cannot reach; "+
-			"for them, set KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://SERVICE:9092")
+	if d.HostName != "" && forKafka && advertised.Source == devSource {
+		l.warn("advertised.listeners", "the broker advertises %s; if clients cannot reach that, set "+
+			"KAFKA_ADVERTISED_LISTENERS, with localhost for the host or the service's name for other containers",
+			advertised.Value)
 	}
 }
 

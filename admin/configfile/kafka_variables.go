@@ -63,8 +63,8 @@ func KafkaDataDir(environ []string) (dir string) {
 	return dir
 }
 
-// HasKafkaKeys reports whether a variable of Kafka's images names a broker key.
-func HasKafkaKeys(environ []string) bool {
+// hasKafkaKeys reports whether a variable of Kafka's images names a broker key.
+func hasKafkaKeys(environ []string) bool {
 	return slices.ContainsFunc(environ, func(pair string) bool {
 		name, _, _ := strings.Cut(pair, "=")
 		return strings.HasPrefix(name, kafkaPrefix) && isBrokerKey(keyOfKafkaVariable(name))

@@ -63,8 +63,8 @@ func TestKafkasLogDirectoryHoldsAllData(t *testing.T) {
 }
 
 func TestOnlyKeysShowThatAContainerWasSetUpForKafka(t *testing.T) {
-	require.True(t, HasKafkaKeys([]string{"KAFKA_CFG_NODE_ID=1"}))
-	require.False(t, HasKafkaKeys(strings.Fields("NODE_ID=1 KAFKA_HEAP_OPTS=x "+serviceLinks)))
+	require.True(t, hasKafkaKeys([]string{"KAFKA_CFG_NODE_ID=1"}))
+	require.False(t, hasKafkaKeys(strings.Fields("NODE_ID=1 KAFKA_HEAP_OPTS=x "+serviceLinks)))
 }
 
 func TestKafkasListenersAdvertiseTheContainersName(t *testing.T) {
@@ -74,13 +74,14 @@ func TestKafkasListenersAdvertiseTheContainersName(t *testing.T) {
 		"":                                           "localhost:9092",
 		"STRANDLINE_LISTENERS=PLAINTEXT://:1":        "localhost:1",
 		"KAFKA_CFG_LISTENERS=PLAINTEXT://:1":         "kafka:1",
-		"KAFKA_LISTENERS=PLAINTEXT://0.0.0.0:1":      "kafka:1",
+		"KAFKA_LISTENERS=PLAINTEXT://0.0.0.0:1":      "localhost:1",
 		"KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://h:1": "h:1",
 	} {
 		b, warnings := parseDev(t, named, variables)
 		require.Equal(t, "PLAINTEXT://"+want, addresses(b.AdvertisedListeners), variables)
-		require.Empty(t, warnings, variables)
+		defaulted := strings.HasPrefix(variables, "KAFKA_") && !strings.Contains(variables, "ADVERTISED")
+		require.Equal(t, defaulted, strings.Contains(warnings, "advertises PLAINTEXT://"+want), variables)
 	}
 	_, warnings := parseDev(t, named, "KAFKA_CFG_NODE_ID=1")
-	require.Contains(t, warnings, "advertises localhost")
+	require.Contains(t, warnings, "advertises PLAINTEXT://localhost:9092")
 }

@@ -120,7 +120,7 @@ func TestEngineRunsKafkasComposeFiles(t *testing.T) {
 		for _, c := range []struct{ variable, volume, stop string }{
 			{"KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://kafka:9092", "data:/var/lib/kafka/data", "down"},
 			{"KAFKA_CFG_LISTENERS=PLAINTEXT://:9092", "data:/bitnami", "down"},
-			{"KAFKA_LISTENERS=PLAINTEXT://0.0.0.0:9092", "", "stop"},
+			{"KAFKA_LISTENERS=PLAINTEXT://:9092", "", "stop"},
 		} {
 			e.write("compose.yaml", fmt.Sprintf(convertedFile, engineImage, c.variable, c.volume))
 			e.sh(engineUp + "; docker-compose exec -T kafka strandline topic create orders")

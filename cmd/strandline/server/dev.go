@@ -22,20 +22,14 @@ const allAddressesEnv = "STRANDLINE_DEV_ALL_ADDRESSES"
 func inImage() bool { return os.Getenv(allAddressesEnv) == "true" }
 
 // containerDataDir returns the folder for the data of a container that was set up for an image of Kafka, or "".
-func containerDataDir(environ []string) string {
+func containerDataDir(src configfile.Sources) string {
 	if !inImage() {
 		return ""
 	}
-	mounts, _ := os.ReadFile("/proc/self/mounts") // without /proc, no volume is known
-	if dir := configfile.KafkaVolumeDir(string(mounts)); dir != "" {
-		return dir
-	}
-	// Even without a volume, Kafka's data outlasts a restart of its container.
 	const mayWrite = 2 // W_OK of access(2)
-	if configfile.HasKafkaKeys(environ) && syscall.Access(configfile.KafkaImageDir, mayWrite) == nil {
-		return configfile.KafkaImageDir
-	}
-	return ""
+	writable := syscall.Access(configfile.KafkaImageDir, mayWrite) == nil
+	mounts, _ := os.ReadFile("/proc/self/mounts") // without /proc, no volume is known
+	return src.ContainerDataDir(string(mounts), writable)
 }
 
 // devLayer returns the layer of --dev for a --data-dir. For "" it names a temporary folder, and does not make it.

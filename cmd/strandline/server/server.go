@@ -63,7 +63,7 @@ func Command(version, commit string, console func() *httpauth.Pages) *cobra.Comm
 				src.Sets = append(src.Sets, config.AttachURLKey+"="+attach.url)
 			}
 			if dev {
-				dir := cmp.Or(dataDir, configfile.KafkaDataDir(src.Environ), containerDataDir(src.Environ))
+				dir := cmp.Or(dataDir, configfile.KafkaDataDir(src.Environ), containerDataDir(src))
 				if src.Dev, err = devLayer(dir); err != nil {
 					return err
 				}
