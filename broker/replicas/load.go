@@ -13,6 +13,7 @@ type DirLoad struct {
 	ID cluster.DirectoryID
 	// Total and Free are those of the file system. Total is 0 until it has been measured.
 	Total, Free int64
+	Device      uint64 // see disk.Usage
 	// Evictable is what a shortage would free: uploaded segments, and the folders of deleted replicas.
 	Evictable int64
 	// Reserved is the free space that clients and followers need to go on writing.
@@ -43,6 +44,7 @@ func (m *Manager) Load() (dirs []DirLoad, window time.Duration) {
 			ID:        d.ID,
 			Total:     d.totalBytes.Load(),
 			Free:      d.freeBytes.Load(),
+			Device:    d.device.Load(),
 			Evictable: d.deletedBytes.Load(),
 			Reserved:  m.Space.reserve,
 		}

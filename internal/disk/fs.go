@@ -82,4 +82,6 @@ type Usage struct {
 	TotalBytes int64
 	// TotalInodes is 0 where the file system reports no limit on files.
 	FreeInodes, TotalInodes uint64
+	// Device identifies the file system on this machine. It is 0 where that is unknown.
+	Device uint64
 }

@@ -113,8 +113,19 @@ func (osFS) Usage(dir string) (Usage, error) {
 		if err != nil {
 			return Usage{}, &os.PathError{Op: "statfs", Path: dir, Err: err}
 		}
-		return usageOf(&st), nil
+		usage := usageOf(&st)
+		usage.Device = deviceOf(dir)
+		return usage, nil
 	}
+}
+
+// deviceOf returns Usage.Device. The id that statfs reports would not do, because clones of a volume share it.
+func deviceOf(dir string) uint64 {
+	var st unix.Stat_t
+	if unix.Stat(dir, &st) != nil {
+		return 0
+	}
+	return st.Dev
 }
 
 // allocate reserves disk blocks for the first bytes of f without writing to them.

@@ -22,6 +22,7 @@ const (
 type fleetLoad struct {
 	written    map[int32]int64
 	free       map[cluster.DirectoryID]int64 // without any replica; plenty if it is missing
+	device     uint64                        // of every directory
 	unmeasured time.Duration
 	ended      bool // the traffic is only in the averages
 }
@@ -51,7 +52,11 @@ func (f *fleet) figures() moves.Figures {
 			if !ok {
 				free = 1 << 40
 			}
-			figures.Dirs = append(figures.Dirs, moves.DirFigures{ID: dir, Total: 1 << 40, Free: free - used[dir]})
+			if f.load.device != 0 {
+				used[dir] = int64(len(replicas)) * partitionSize
+			}
+			space := moves.DirFigures{ID: dir, Device: f.load.device, Total: 1 << 40, Free: free - used[dir]}
+			figures.Dirs = append(figures.Dirs, space)
 		}
 		figures.Replicas = map[string]map[int32]moves.ReplicaFigures{topic.ID.String(): replicas}
 		all[b.ID] = figures
@@ -243,9 +248,25 @@ func TestMovesKeepToTheRoomOnDisks(t *testing.T) {
 	f.waitsFor(request.WaitDisk)
 	require.Zero(t, f.img.ReplicasIn(full))
 	f.load = nil
-	f.wait(figuresLifetime)
+	f.wait(moves.SilenceBridged)
+	require.Equal(t, 6, f.img.ReplicasIn(small)+f.img.ReplicasIn(full), "a short silence makes no room")
+	f.wait(2 * figuresLifetime)
 	f.catchUp()
 	f.wait(2 * time.Second)
 	require.Contains(t, f.status().UnknownRoom, cluster.BrokerID(4))
 	f.finishMoves()
+}
+
+func TestDirectoriesOnOneFileSystemShareItsRoom(t *testing.T) {
+	f := newFleet(t, 3)
+	f.must(creation("t", 24, 3))
+	a, b := f.newDir(), f.newDir()
+	f.machine(4).LogDirs = []cluster.DirectoryID{a, b}
+	f.join(4)
+	f.load = &fleetLoad{free: map[cluster.DirectoryID]int64{a: 6 * partitionSize, b: 6 * partitionSize}, device: 1}
+	f.must(request.Rebalance{})
+	f.wait(2 * planLifetime)
+	f.finishMoves()
+	require.Equal(t, 3, f.img.ReplicasIn(a))
+	require.Equal(t, 3, f.img.ReplicasIn(b))
 }

@@ -39,7 +39,8 @@ type replicaMoveState struct {
 	down        map[cluster.BrokerID]brokerOutage
 	// recovered is when a broker last came back.
 	recovered time.Time
-	// unknownRoom is that of the last plan.
+	// figures and unknownRoom are those of the last plan.
+	figures     moves.Figures
 	unknownRoom []cluster.BrokerID
 
 	run  loadRun
@@ -98,6 +99,7 @@ func (c *Controller) SetPlan(p *Plan) {
 		v.plan = p
 		v.pendingPlan = nil
 		v.sizes = p.sizes
+		v.figures = p.figures
 		if len(without(p.unknownRoom, v.unknownRoom)) > 0 {
 			c.log.Warn("replicas move to brokers whose room on disk is unknown", "brokers", p.unknownRoom)
 		}
@@ -231,17 +233,18 @@ func (c *Controller) replan(m request.Movement, leaving []cluster.BrokerID) {
 	p := &Plan{members: members, rebalancing: m.Rebalancing, made: c.now, noRunningMoves: len(c.img.Movement().Moving) == 0, sizes: v.sizes}
 	p.figures, p.measured = figures, measured
 	img, limits := c.img, c.replicaLimits()
+	earlier := v.figures
 	v.pendingPlan = p
 	c.out.Plan = func(brokers Brokers) *Plan {
 		p.room = moves.Capacity(img, limits)
-		p.computeMoves(img, leaving, brokers)
+		p.computeMoves(img, leaving, brokers, earlier)
 		return p
 	}
 }
 
 // computeMoves plans the moves. It asks for partition sizes if no operator has sent them, as on a
 // new controller or in an automatic rebalance.
-func (p *Plan) computeMoves(img *image.Image, leaving []cluster.BrokerID, brokers Brokers) {
+func (p *Plan) computeMoves(img *image.Image, leaving []cluster.BrokerID, brokers Brokers, earlier moves.Figures) {
 	if !p.rebalancing && !anyHasReplicas(img, leaving) {
 		p.idle, p.empty = true, true
 		return
@@ -250,7 +253,7 @@ func (p *Plan) computeMoves(img *image.Image, leaving []cluster.BrokerID, broker
 		p.sizes = brokers.Sizes()
 	}
 	if p.figures == nil {
-		p.figures, p.measured = brokers.Figures(), p.made
+		p.figures, p.measured = brokers.Figures().OrEarlier(earlier, p.made), p.made
 	}
 	var made placement.Plan
 	partitions := moves.Partitions(img, leaving, p.sizes)

@@ -203,6 +203,7 @@ func (s *replicaMoveTick) finishRebalanceOrDrain(plan *Plan) {
 	s.Rebalancing, s.Balanced = false, union(s.Balanced, c.brokersTakingReplicas())
 	if len(s.leaving) == 0 {
 		s.Rate, c.mover.sizes = 0, nil
+		c.mover.figures = nil
 	}
 	if run := c.img.LoadRun(); run.Uneven {
 		run.Uneven = false

@@ -1,6 +1,7 @@
 package moves
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -21,15 +22,54 @@ type BrokerFigures struct {
 	Dirs       []DirFigures `json:"dirs"`
 	// Replicas has every online replica, by topic id and partition.
 	Replicas map[string]map[int32]ReplicaFigures `json:"replicas"`
+
+	missedSince time.Time // see OrEarlier
+}
+
+// SilenceBridged is for how long a broker's last figures stand in for those that it does not give.
+const SilenceBridged = 2 * time.Minute
+
+// OrEarlier adds the earlier figures of the brokers that have lately stopped telling their room. Otherwise one missed
+// answer would send replicas to a disk that is known to be full. The result is no basis for a plan by load.
+func (f Figures) OrEarlier(earlier Figures, now time.Time) Figures {
+	all := Figures{}
+	maps.Copy(all, f)
+	for id, b := range earlier {
+		if b.missedSince.IsZero() {
+			b.missedSince = now
+		}
+		if !f[id].knowsRoom() && b.knowsRoom() && now.Sub(b.missedSince) < SilenceBridged {
+			all[id] = b
+		}
+	}
+	return all
+}
+
+// FileSystems returns Dirs with one entry for all the directories that share their space.
+func (b BrokerFigures) FileSystems() (all []DirFigures) {
+	for _, d := range b.Dirs {
+		if at := slices.IndexFunc(all, d.sharesSpace); at >= 0 {
+			all[at].Evictable += d.Evictable
+		} else {
+			all = append(all, d)
+		}
+	}
+	return all
 }
 
 // DirFigures is the space of an online log directory. Total is 0 if it is unknown.
 type DirFigures struct {
 	ID        cluster.DirectoryID `json:"id"`
+	Device    uint64              `json:"device,omitempty"` // see disk.Usage
 	Total     int64               `json:"total"`
 	Free      int64               `json:"free"`
 	Evictable int64               `json:"evictable"`
 	Reserved  int64               `json:"reserved"`
+}
+
+// sharesSpace compares the sizes too, because quotas can divide one device.
+func (d DirFigures) sharesSpace(o DirFigures) bool {
+	return d.ID == o.ID || (d.Device != 0 && d.Device == o.Device && d.Total == o.Total)
 }
 
 // Kept returns the bytes in use that eviction cannot free.
@@ -133,11 +173,10 @@ func (f Figures) Apply(img *image.Image, partitions []placement.PlacedPartition)
 			d := &disks[id][n]
 			switch r, ok := p.on(id); {
 			case slices.Contains(p.Removing, id):
-				d.Kept -= r.Bytes - r.Evictable
+				d.Add(disks[id], r.Evictable-r.Bytes, 0)
 			case !ok || r.Unmeasured > 0 || !slices.Contains(p.ISR, id): // it may still have been copying
 				missing := max(0, bytes-r.ToCopy)
-				d.Kept += missing
-				d.Room -= missing
+				d.Add(disks[id], missing, -missing)
 			}
 		}
 	})
@@ -150,14 +189,17 @@ func (f Figures) disks(img *image.Image) placement.Disks {
 		if !b.knowsRoom() {
 			continue
 		}
+		systems := b.FileSystems()
 		for _, d := range b.Dirs {
+			at := slices.IndexFunc(systems, d.sharesSpace)
 			disks[id] = append(disks[id], placement.Disk{
-				ID:       d.ID,
-				Total:    d.Total,
-				Kept:     d.Kept(),
-				Room:     d.Room(),
-				Replicas: img.ReplicasIn(d.ID),
-				Cordoned: img.Cordoned(d.ID),
+				ID:         d.ID,
+				Total:      d.Total,
+				Kept:       systems[at].Kept(),
+				Room:       systems[at].Room(),
+				FileSystem: 1 + at,
+				Replicas:   img.ReplicasIn(d.ID),
+				Cordoned:   img.Cordoned(d.ID),
 			})
 		}
 	}

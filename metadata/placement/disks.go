@@ -19,6 +19,22 @@ type Disk struct {
 	Room     int64
 	Replicas int
 	Cordoned bool
+	// FileSystem, unless it is 0, is the same for a broker's directories that share their Total, Kept and Room.
+	FileSystem int
+}
+
+func (d *Disk) sharesSpace(o *Disk) bool {
+	return d == o || (d.FileSystem != 0 && d.FileSystem == o.FileSystem)
+}
+
+// Add changes Kept and Room for all the directories on d's file system. d points into ofBroker.
+func (d *Disk) Add(ofBroker []Disk, kept, room int64) {
+	for i := range ofBroker {
+		if o := &ofBroker[i]; d.sharesSpace(o) {
+			o.Kept += kept
+			o.Room += room
+		}
+	}
 }
 
 // fullness returns the share of the disk that is kept, with some more bytes.
@@ -87,11 +103,10 @@ func (l *layout) moveBetweenDisks(p *plannedPartition, from, to int) {
 
 func (l *layout) addToDisk(p *plannedPartition, b int, n int64) {
 	if d := p.newDisks[b]; d != nil {
-		d.Room -= n * p.Bytes
-		d.Kept += n * p.Bytes
+		d.Add(l.disks[b], n*p.Bytes, -n*p.Bytes)
 		d.Replicas += int(n)
 	} else if d, kept := l.originalDisk(p, b); d != nil {
-		d.Kept += n * kept
+		d.Add(l.disks[b], n*kept, 0)
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 const (
 	// Tolerance is how far a broker's traffic may be from its mean, as a share of that mean.
 	Tolerance = 0.15
-	// MinGain is how much of the traffic beyond the Tolerance a plan must remove, as a share of the cluster's mean.
+	// MinGain is what a plan must gain, as a share of the mean. See Assessment.gain.
 	MinGain = 0.05
 	// noTraffic is the mean, in bytes a second, below which there is nothing to even out.
 	noTraffic = 1 << 10
@@ -57,6 +57,15 @@ type Assessment struct {
 	excess float64
 }
 
+// gain says how much more even another layout is. It is the fall of the Imbalance or of the excess, whichever is
+// larger. The excess shows what the others gain if the worst broker cannot be helped.
+func (a Assessment) gain(other Assessment) float64 {
+	if other.excess >= a.excess {
+		return 0
+	}
+	return max(a.Imbalance-other.Imbalance, a.excess-other.excess)
+}
+
 // LoadPlan is the result of RebalanceByLoad.
 type LoadPlan struct {
 	Plan
@@ -95,7 +104,7 @@ func RebalanceByLoad(members []Member, partitions []PlacedPartition, capacity Ca
 		l.evenOutTraffic()
 	}
 	after := l.assess()
-	if !relieved && result.Before.excess-after.excess < MinGain {
+	if !relieved && result.Before.gain(after) < MinGain {
 		result.Dropped = true
 		return result
 	}
@@ -120,7 +129,7 @@ func RebalanceHarmsLoad(members []Member, partitions []PlacedPartition, capacity
 			return true
 		}
 	}
-	return after.excess-before.excess >= MinGain
+	return after.gain(before) >= MinGain
 }
 
 func (l *layout) assess() Assessment {

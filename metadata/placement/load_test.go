@@ -179,6 +179,16 @@ func TestASmallGainIsDropped(t *testing.T) {
 	require.Empty(t, plan.Moves)
 }
 
+func TestTheGainWithinTheToleranceCounts(t *testing.T) {
+	s := emptySite(4, 1)
+	for n, rate := range []float64{59, 44, 50, 50, 59, 44, 47, 47} {
+		s.add("t", rate*mib, cluster.BrokerID(n%4))
+	}
+	plan := s.settle(t)
+	require.InDelta(t, 0.18, plan.Before.Imbalance, 0.001)
+	require.InDelta(t, 0.03, plan.After.Imbalance, 0.001)
+}
+
 func TestRacksFixTheMean(t *testing.T) {
 	s := evenSite(rand.New(rand.NewPCG(1, 4)), 5, 3, 1, 20, 3) // broker 2 is alone in its rack
 	for n := range s.partitions {

@@ -35,7 +35,7 @@ func (l *layout) relieve(from int, d *Disk) {
 	var replicas []replica
 	var movable int64
 	for _, p := range l.traffic.holds[from] {
-		if home, kept := l.originalDisk(p, from); home == d && kept > 0 {
+		if home, kept := l.originalDisk(p, from); kept > 0 && d.sharesSpace(home) {
 			replicas = append(replicas, replica{p, kept})
 			movable += kept
 		}

@@ -24,8 +24,14 @@ func (r *Reporter) localLoad(cluster.TopicID) moves.BrokerFigures {
 		Replicas:   map[string]map[int32]moves.ReplicaFigures{},
 	}
 	for _, d := range dirs {
-		space := moves.DirFigures{ID: d.ID, Total: d.Total, Free: d.Free, Evictable: d.Evictable, Reserved: d.Reserved}
-		b.Dirs = append(b.Dirs, space)
+		b.Dirs = append(b.Dirs, moves.DirFigures{
+			ID:        d.ID,
+			Device:    d.Device,
+			Total:     d.Total,
+			Free:      d.Free,
+			Evictable: d.Evictable,
+			Reserved:  d.Reserved,
+		})
 		for _, replica := range d.Replicas {
 			addReplicaFigures(&b, replica)
 		}
@@ -98,7 +104,7 @@ func sumBrokerFigures(b moves.BrokerFigures) (sum report.BrokerTraffic) {
 			}
 		}
 	}
-	for _, d := range b.Dirs {
+	for _, d := range b.FileSystems() {
 		if d.Total <= 0 {
 			sum.Room = -1
 			break
