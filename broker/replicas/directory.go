@@ -18,8 +18,9 @@ type dir struct {
 	writers *locallog.Writers
 	// The file system's free and total space, as last measured.
 	freeBytes, totalBytes atomic.Int64
-	// device is disk.Usage.Device, as last measured.
-	device atomic.Uint64
+	// These are also from the last disk.Usage.
+	privilegedBytes atomic.Int64
+	device          atomic.Uint64
 	// deletedBytes is the size of the deleted replicas whose folders wait for their removal.
 	deletedBytes atomic.Int64
 	// slots is a semaphore that bounds concurrent syncs. earlySlots further bounds the background syncs that no ack waits for.

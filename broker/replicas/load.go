@@ -13,6 +13,7 @@ type DirLoad struct {
 	ID cluster.DirectoryID
 	// Total and Free are those of the file system. Total is 0 until it has been measured.
 	Total, Free int64
+	Privileged  int64  // see disk.Usage
 	Device      uint64 // see disk.Usage
 	// Evictable is what a shortage would free: uploaded segments, and the folders of deleted replicas.
 	Evictable int64
@@ -41,12 +42,13 @@ func (m *Manager) Load() (dirs []DirLoad, window time.Duration) {
 			continue
 		}
 		dir := DirLoad{
-			ID:        d.ID,
-			Total:     d.totalBytes.Load(),
-			Free:      d.freeBytes.Load(),
-			Device:    d.device.Load(),
-			Evictable: d.deletedBytes.Load(),
-			Reserved:  m.Space.reserve,
+			ID:         d.ID,
+			Total:      d.totalBytes.Load(),
+			Free:       d.freeBytes.Load(),
+			Privileged: d.privilegedBytes.Load(),
+			Device:     d.device.Load(),
+			Evictable:  d.deletedBytes.Load(),
+			Reserved:   m.Space.reserve,
 		}
 		for _, r := range m.hosted.openReplicasIn(d) {
 			if r.failure() != nil {

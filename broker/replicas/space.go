@@ -228,6 +228,7 @@ func (s *Space) measure(d *dir) (disk.Usage, error) {
 		return usage, err
 	}
 	d.freeBytes.Store(usage.FreeBytes)
+	d.privilegedBytes.Store(usage.PrivilegedBytes)
 	d.device.Store(usage.Device)
 	d.totalBytes.Store(usage.TotalBytes)
 	d.room.fewInodes.Store(usage.TotalInodes > 0 && usage.FreeInodes < inodesReserved)

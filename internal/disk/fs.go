@@ -80,6 +80,8 @@ type Info struct {
 type Usage struct {
 	FreeBytes  int64
 	TotalBytes int64
+	// PrivilegedBytes is the part of TotalBytes that is unused, but that only root may use.
+	PrivilegedBytes int64
 	// TotalInodes is 0 where the file system reports no limit on files.
 	FreeInodes, TotalInodes uint64
 	// Device identifies the file system on this machine. It is 0 where that is unknown.

@@ -11,7 +11,10 @@ import (
 func usageOf(st *unix.Statfs_t) Usage {
 	block := cmp.Or(int64(st.Frsize), int64(st.Bsize))
 	return Usage{
-		FreeBytes: int64(st.Bavail) * block, TotalBytes: int64(st.Blocks) * block,
-		FreeInodes: st.Ffree, TotalInodes: st.Files,
+		FreeBytes:       int64(st.Bavail) * block,
+		TotalBytes:      int64(st.Blocks) * block,
+		PrivilegedBytes: max(0, int64(st.Bfree)-int64(st.Bavail)) * block,
+		FreeInodes:      st.Ffree,
+		TotalInodes:     st.Files,
 	}
 }

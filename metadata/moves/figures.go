@@ -59,12 +59,13 @@ func (b BrokerFigures) FileSystems() (all []DirFigures) {
 
 // DirFigures is the space of an online log directory. Total is 0 if it is unknown.
 type DirFigures struct {
-	ID        cluster.DirectoryID `json:"id"`
-	Device    uint64              `json:"device,omitempty"` // see disk.Usage
-	Total     int64               `json:"total"`
-	Free      int64               `json:"free"`
-	Evictable int64               `json:"evictable"`
-	Reserved  int64               `json:"reserved"`
+	ID         cluster.DirectoryID `json:"id"`
+	Device     uint64              `json:"device,omitempty"` // see disk.Usage
+	Total      int64               `json:"total"`
+	Free       int64               `json:"free"`
+	Privileged int64               `json:"privileged,omitempty"` // see disk.Usage
+	Evictable  int64               `json:"evictable"`
+	Reserved   int64               `json:"reserved"`
 }
 
 // sharesSpace compares the sizes too, because quotas can divide one device.
@@ -72,8 +73,11 @@ func (d DirFigures) sharesSpace(o DirFigures) bool {
 	return d.ID == o.ID || (d.Device != 0 && d.Device == o.Device && d.Total == o.Total)
 }
 
+// Size returns the bytes that are in use or free. As in df, a share of the disk is a share of these.
+func (d DirFigures) Size() int64 { return d.Total - d.Privileged }
+
 // Kept returns the bytes in use that eviction cannot free.
-func (d DirFigures) Kept() int64 { return max(0, d.Total-d.Free-d.Evictable) }
+func (d DirFigures) Kept() int64 { return max(0, d.Size()-d.Free-d.Evictable) }
 
 // Room returns the bytes that new replicas may take. It is negative if the directory is full.
 func (d DirFigures) Room() int64 { return d.Free + d.Evictable - d.Reserved }
@@ -194,7 +198,7 @@ func (f Figures) disks(img *image.Image) placement.Disks {
 			at := slices.IndexFunc(systems, d.sharesSpace)
 			disks[id] = append(disks[id], placement.Disk{
 				ID:         d.ID,
-				Total:      d.Total,
+				Total:      d.Size(),
 				Kept:       systems[at].Kept(),
 				Room:       systems[at].Room(),
 				FileSystem: 1 + at,
@@ -207,7 +211,7 @@ func (f Figures) disks(img *image.Image) placement.Disks {
 }
 
 func (b BrokerFigures) knowsRoom() bool {
-	return len(b.Dirs) > 0 && !slices.ContainsFunc(b.Dirs, func(d DirFigures) bool { return d.Total <= 0 })
+	return len(b.Dirs) > 0 && !slices.ContainsFunc(b.Dirs, func(d DirFigures) bool { return d.Size() <= 0 })
 }
 
 // UnknownRoom lists the brokers that get replicas although their room is unknown.

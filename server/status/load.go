@@ -25,12 +25,13 @@ func (r *Reporter) localLoad(cluster.TopicID) moves.BrokerFigures {
 	}
 	for _, d := range dirs {
 		b.Dirs = append(b.Dirs, moves.DirFigures{
-			ID:        d.ID,
-			Device:    d.Device,
-			Total:     d.Total,
-			Free:      d.Free,
-			Evictable: d.Evictable,
-			Reserved:  d.Reserved,
+			ID:         d.ID,
+			Device:     d.Device,
+			Total:      d.Total,
+			Free:       d.Free,
+			Privileged: d.Privileged,
+			Evictable:  d.Evictable,
+			Reserved:   d.Reserved,
 		})
 		for _, replica := range d.Replicas {
 			addReplicaFigures(&b, replica)
@@ -105,11 +106,11 @@ func sumBrokerFigures(b moves.BrokerFigures) (sum report.BrokerTraffic) {
 		}
 	}
 	for _, d := range b.FileSystems() {
-		if d.Total <= 0 {
+		if d.Size() <= 0 {
 			sum.Room = -1
 			break
 		}
-		sum.Disk = max(sum.Disk, float64(d.Kept())/float64(d.Total))
+		sum.Disk = max(sum.Disk, float64(d.Kept())/float64(d.Size()))
 		sum.Room += max(0, d.Room())
 	}
 	return sum

@@ -33,3 +33,15 @@ func TestLoadNamesOnlyWhatTheCallerMayDescribe(t *testing.T) {
 		require.NotEqual(k, "payroll", plan.Moves[0].Topic)
 	})
 }
+
+func TestLoadCountsAFileSystemOnceAndAsDfDoes(t *testing.T) {
+	a := moves.DirFigures{Device: 1, Total: 250, Privileged: 150, Free: 40, Evictable: 5, Reserved: 2}
+	b := a
+	b.ID[0] = 1
+	sum := sumBrokerFigures(moves.BrokerFigures{Dirs: []moves.DirFigures{a, b}})
+	require.InDelta(t, 0.5, sum.Disk, 0.001)
+	require.EqualValues(t, 48, sum.Room)
+
+	b.Device = 2
+	require.EqualValues(t, 86, sumBrokerFigures(moves.BrokerFigures{Dirs: []moves.DirFigures{a, b}}).Room)
+}
