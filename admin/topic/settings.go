@@ -85,7 +85,11 @@ func (s Settings) Losses(name string, change Change) (losses []string) {
 	before := config.EffectiveRetention(l)
 	for _, pair := range change.Set {
 		key, value, _ := strings.Cut(pair, "=")
-		l.Topic[key] = usage.ConfigValue(key, value)
+		value, err := usage.ConfigValue(key, value)
+		if err != nil {
+			return nil // the change is refused, so it discards nothing
+		}
+		l.Topic[key] = value
 	}
 	for _, key := range change.Reset {
 		delete(l.Topic, key)

@@ -27,7 +27,11 @@ func parseKeyValuePairs(pairs []string) (map[string]*string, error) {
 		if !ok || k == "" {
 			return nil, usage.Errorf("--config %s: want k=v", p)
 		}
-		m[k] = new(usage.ConfigValue(k, v))
+		value, err := usage.ConfigValue(k, v)
+		if err != nil {
+			return nil, err
+		}
+		m[k] = &value
 	}
 	return m, nil
 }

@@ -38,7 +38,7 @@ func newConfigCommand(c *client.Flags) *cobra.Command {
 	set := &cobra.Command{
 		Use:   "set KEY=VALUE...",
 		Short: "Set broker keys for the cluster or one broker",
-		Example: "  strandline cluster config set remote.recovery.window.ms=86400000\n" +
+		Example: "  strandline cluster config set remote.recovery.window.ms=24h\n" +
 			"  strandline cluster config set 'cordoned.log.dirs=*' --node 4",
 		Args: cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error { return f.alter(cmd, kadm.SetConfig, args) },
@@ -86,7 +86,11 @@ func parseConfigChanges(op kadm.IncrementalOp, args []string) (changes []kadm.Al
 		}
 		change := kadm.AlterConfig{Op: op, Name: key}
 		if hasValue {
-			change.Value = new(usage.ConfigValue(key, value))
+			plain, err := usage.ConfigValue(key, value)
+			if err != nil {
+				return nil, err
+			}
+			change.Value = &plain
 		}
 		changes = append(changes, change)
 	}

@@ -76,7 +76,10 @@ func newGroupAlter(c *client.Flags) *cobra.Command {
 				if !ok || key == "" {
 					return usage.Errorf("--config %s: want k=v", pair)
 				}
-				value = usage.ConfigValue(key, value)
+				value, err := usage.ConfigValue(key, value)
+				if err != nil {
+					return err
+				}
 				changes = append(changes, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: key, Op: kmsg.IncrementalAlterConfigOpSet, Value: &value})
 			}
 			for _, key := range reset {

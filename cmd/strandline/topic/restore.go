@@ -137,7 +137,11 @@ func (f *restoreFlags) parseSettings() error {
 		if !ok {
 			return usage.Errorf("--config %s: want KEY=VALUE", output.ShellQuote(pair))
 		}
-		f.request.Configs[key] = usage.ConfigValue(key, value)
+		value, err := usage.ConfigValue(key, value)
+		if err != nil {
+			return err
+		}
+		f.request.Configs[key] = value
 	}
 	return nil
 }

@@ -141,7 +141,10 @@ func parseChange(form url.Values) (change topic.Change, err error) {
 		case value == "":
 			change.Reset = append(change.Reset, key)
 		default:
-			change.Set = append(change.Set, key+"="+usage.ConfigValue(key, value))
+			if value, err = usage.ConfigValue(key, value); err != nil {
+				return change, err
+			}
+			change.Set = append(change.Set, key+"="+value)
 		}
 	}
 	slices.Sort(change.Set)
