@@ -146,7 +146,7 @@ func crossZoneCostNotes(z *report.Zones) (notes []string) {
 		notes = append(notes, "The names of the clients that go direct need DescribeConfigs on the cluster.")
 	}
 	if z.Causes[billing.UnknownCause].SinceStart > 0 {
-		notes = append(notes, "Clients without a zone may or may not cross zones, and a switch does not change that. Put `zone=NAME` into their client.id, or set client.zone.networks. "+
+		notes = append(notes, "Clients without a zone may or may not cross zones, whatever the write.path. Put `zone=NAME` into their client.id, or set client.zone.networks. "+
 			"NAME must equal a broker's rack, which `strandline cluster status` shows.")
 		if z.ClientsHidden {
 			notes = append(notes, "Their names need DescribeConfigs on the cluster.")

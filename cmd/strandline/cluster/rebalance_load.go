@@ -128,8 +128,9 @@ func printLoadNotes(w io.Writer, p *report.RebalancePlan) {
 	}
 	for _, b := range p.Brokers {
 		if b.Load != nil && b.Load.DiskAfter > placement.FullDisk {
-			fmt.Fprintf(w, "A disk of broker %d stays %s full: no further move can relieve it.\n",
-				b.ID, percentText(b.Load.DiskAfter))
+			fmt.Fprintf(w, "A disk of broker %d stays %s full: no further move can relieve it. "+
+				"Above %s, it takes no busy replicas; free some space.\n",
+				b.ID, percentText(b.Load.DiskAfter), percentText(placement.FullDisk))
 		}
 	}
 	if l.Uneven {

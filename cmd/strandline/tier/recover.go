@@ -231,7 +231,8 @@ func nextStepsText(c *client.Flags, r recovery.Request, p *recovery.Plan) string
 	case p.RestoredDisks: // the plan has to be carried out even without topics
 	case topics == 0 && p.TakesOverFrom == "" && !p.Whole && !r.AbandonUnrecovered:
 		return "No topic needs a recovery. Within remote.recovery.window.ms, --topic NAME brings back a deleted topic.\n" +
-			"For records that retention, a trim or compaction has removed, see --as-of in `strandline tier attach --help`."
+			"For records that retention, a trim or compaction has removed, " +
+			"see --as-of in `strandline topic restore --help`."
 	case r.Execute && topics == 0 && p.TakesOverFrom == "":
 		return "The recovery is complete."
 	case r.Execute:
