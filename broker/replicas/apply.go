@@ -426,7 +426,8 @@ func (m *Manager) logLostLeadingOffsets(settings config.Topic, f folder, cfg loc
 	lost := log.LostSegments()
 	listed := len(lost) > 0 && lost[0].To <= first
 	checkpointed := f.dir.StartsCertain && startsPastCheckpoint(settings, cfg, log)
-	if (!listed && !checkpointed) || m.logStartInCatalog(f.TopicPartition()) {
+	unsynced := !cfg.Replicated && log.MayLackFirstSegment() // a replica with peers fetches it again
+	if (!listed && !checkpointed && !unsynced) || m.logStartInCatalog(f.TopicPartition()) {
 		return
 	}
 	m.cfg.Logger.Error("records are missing: the first segment was lost; the log starts after them",

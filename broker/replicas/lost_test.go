@@ -131,6 +131,27 @@ func TestLostFirstSegment(t *testing.T) {
 			require.Regexp(t, alarm+`.* from=0 to=9\n`, nextStart(n, fs))
 		})
 	})
+	t.Run("lost before any sync", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			fs := disktest.NewCrash(1)
+			n := startNode(t, fs, newController(t), nil, dir)
+			n.activate()
+			topic := n.ctl.create("t", 1, map[string]string{"internal.segment.bytes": "300"})
+			synctest.Wait()
+			slots := n.m.dirs[0].slots
+			for range cap(slots) { // no flush can start
+				slots <- struct{}{}
+			}
+			for range 2 {
+				n.produce(topic, 0, 10)
+			}
+			after := fs.Kill()
+			n.kill()
+			require.NotContains(t, nextStart(n, after.Kill()), alarm)
+			require.NoError(t, after.Remove(path.Join(dir, "t-0", segment.Name(0, segment.LogSuffix))))
+			require.Regexp(t, `level=ERROR msg="`+alarm+`.* from=0 to=9\n`, nextStart(n, after))
+		})
+	})
 	t.Run("retention, then a power loss", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			fs, n, topic := filled(t, "delete")
@@ -169,6 +190,8 @@ func TestLostFirstSegment(t *testing.T) {
 			require.NoError(t, n.m.lowerCheckpoints(n.m.dirs[0], logdir.Key{Topic: "t", Partition: 0}, partition.Checkpoints{LogStart: 50, HighWatermark: 50}))
 			n.kill()
 			replaceLog(t, fs, 50)
+			snapshot := path.Join(dir, "t-0", segment.Name(50, segment.SnapshotSuffix)) // a Reset writes it first
+			require.NoError(t, fs.Rename(path.Join(dir, "t-0", segment.Name(30, segment.SnapshotSuffix)), snapshot))
 			require.NotContains(t, nextStart(n, fs), alarm)
 		})
 	})
