@@ -13,6 +13,8 @@ const (
 type Undo struct {
 	// WindowMs is the shortest recovery window among the nodes that answered.
 	WindowMs int64 `json:"windowMs"`
+	// UnknownNodes may have a shorter window: they did not report theirs, and none is set for the whole cluster.
+	UnknownNodes []int32 `json:"unknownNodes,omitempty"`
 	// Obstacle says why the deletion cannot be undone. It is empty if it can.
 	Obstacle string `json:"obstacle,omitempty"`
 	// Unsaved names the records that were not uploaded in time.

@@ -21,7 +21,7 @@ type Undo struct {
 	Command string
 }
 
-// Possible reports whether the deletion is known to be reversible.
+// Possible reports whether the deletion is reversible under the windows that the nodes reported.
 func (u Undo) Possible() bool { return u.WindowMs > 0 && u.Obstacle == "" }
 
 // Text returns a sentence without its full stop. command turns arguments into a command line.
@@ -37,6 +37,10 @@ func (u Undo) Text(command func(args string) string) string {
 		when = "until " + u.Until.UTC().Format(time.RFC3339)
 	}
 	text := fmt.Sprintf("this can be undone %s, beginning with `%s`", when, command(u.Command))
+	if len(u.UnknownNodes) > 0 {
+		text = fmt.Sprintf("the recovery window of nodes %v is unknown, because they are down or run an earlier "+
+			"release. Only if it is no shorter there, %s", u.UnknownNodes, text)
+	}
 	if u.Unsaved != "" {
 		text += ". These records were not uploaded in time, and cannot return: " + u.Unsaved
 	}

@@ -80,6 +80,25 @@ func TestDeletionsUploadFirstUnderAWindowSetAtRunTime(t *testing.T) {
 	require.Equal(t, want, s.records("deleted"), "the lost cluster's window counts")
 }
 
+func TestADeletionDoesNotPromiseTheWindowOfANodeThatIsDown(t *testing.T) {
+	t.Parallel()
+	const doubt = "the recovery window of nodes [3] is unknown"
+	_, store := folderStore(t)
+	store[windowKey] = "3600000"
+	s := startSite(t, 3, store)
+	s.create("empty", 1)
+	s.createUnuploaded("t")
+	trim := []string{"topic", "trim", "t", "--before", "end"}
+	require.NotContains(t, s.notes(trim...), "unknown")
+	require.Zero(t, s.Node(3).Stop())
+	require.Contains(t, s.notes(trim...), doubt)
+	require.NotContains(t, s.run("topic", "delete", "empty", "-o", "json"), "undoUntilMs")
+	s.run("cluster", "config", "set", windowKey+"=3600000")
+	kit.Eventually(t, kit.ClusterTimeout, "the cluster's window counts for every node", func() bool {
+		return !strings.Contains(s.notes(trim...), doubt)
+	})
+}
+
 func TestADeletionNamesWhatItCouldNotUpload(t *testing.T) {
 	t.Parallel()
 	_, store := folderStore(t)

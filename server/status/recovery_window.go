@@ -41,6 +41,20 @@ func (w nodeWindows) bounds() (shortest, longest int64) {
 	return all[0], all[len(all)-1]
 }
 
+// unknownNodes returns the nodes that reported no window, unless one is set for the whole cluster.
+func (w nodeWindows) unknownNodes(img *image.Image) (unknown []int32) {
+	const unset = -1
+	if img.RecoveryWindow(unset) != unset {
+		return nil
+	}
+	for _, node := range img.Nodes() {
+		if _, known := w[node.ID]; !known {
+			unknown = append(unknown, int32(node.ID))
+		}
+	}
+	return unknown
+}
+
 // difference says which node has which window, or returns "" if they agree.
 func (w nodeWindows) difference() string {
 	nodes := map[int64][]string{}

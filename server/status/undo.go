@@ -26,6 +26,7 @@ func (r *Reporter) undo(ctx context.Context, q Query) (undo report.Undo, _ error
 	}
 	windows := r.askWindows(ctx, q.img, q.img.Nodes())
 	undo.WindowMs, _ = windows.bounds()
+	undo.UnknownNodes = windows.unknownNodes(q.img)
 	if undo.WindowMs == 0 {
 		undo.Obstacle = cmp.Or(windows.difference(), config.RecoveryWindowKey+" is 0")
 	}

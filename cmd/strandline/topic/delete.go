@@ -26,7 +26,7 @@ func (f *topicFlags) remove(ctx context.Context, name string) error {
 		return err
 	}
 	result := map[string]any{"topic": name, "deleted": true}
-	if deleted.Undo.Possible() {
+	if deleted.Undo.Possible() && len(deleted.Undo.UnknownNodes) == 0 {
 		result["undoUntilMs"] = deleted.Undo.Until.UnixMilli()
 	}
 	var unanswered []report.UnansweredBroker
