@@ -175,18 +175,39 @@ func TestAnUnmountedStoreDoesNotHideARestore(t *testing.T) {
 	away := filepath.Join(t.TempDir(), "away")
 	require.NoError(t, os.Rename(dir, away))
 	s.Start()
-	kit.Eventually(t, kit.ClusterTimeout, "the log names the remedy", func() bool {
-		return strings.Contains(s.Node(1).Log(), "mount its disk")
-	})
+	s.awaitCheck("mount its disk")
 	s.Node(1).Restart(false) // a reboot is no decision to go on without the disk
-	kit.Eventually(t, kit.ClusterTimeout, "the next start names it too", func() bool {
-		return strings.Contains(s.Node(1).Log(), "mount its disk")
-	})
+	s.awaitCheck("mount its disk")
 	s.Node(1).Freeze()
 	require.NoError(t, os.RemoveAll(dir))
 	require.NoError(t, os.Rename(away, dir))
 	s.Node(1).Signal(syscall.SIGCONT)
 	s.awaitCheck(restoredText)
+}
+
+func TestAnEmptyMountPointGetsUploadsOnlyOnceItIsAccepted(t *testing.T) {
+	t.Parallel()
+	dir, store := folderStore(t)
+	s := startSite(t, 1, store)
+	s.create("old", 1)
+	s.fill("old", 1, 1, "early")
+	s.flush("old")
+	s.KillAll()
+	require.NoError(t, os.RemoveAll(dir))
+	s.Start()
+	s.awaitCheck("store-was-empty and restart")
+	s.create("t", 1)
+	s.fill("t", 1, 1, "late")
+	_, _, code := s.Node(1).CLI("", "tier", "flush", "--timeout", "1s")
+	require.NotZero(t, code)
+	for _, name := range filesIn(t, dir, "") {
+		require.Regexp(t, `/owner/0+1$|\.lock$`, name)
+	}
+
+	require.NoError(t, os.Remove(filepath.Join(s.Node(1).Dir, "metadata", "store-was-empty")))
+	s.Node(1).Restart(false)
+	s.flush("t")
+	require.NotEmpty(t, filesIn(t, dir, ".seg"))
 }
 
 func TestARestoreIsNoticedAlthoughTheClaimLags(t *testing.T) {

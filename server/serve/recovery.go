@@ -31,6 +31,7 @@ func (n *Node) reconcileStore(ctx context.Context) error {
 		return &ExitError{Code: ExitDirectory, Err: err}
 	}
 	files := n.storeFiles()
+	n.location.ForgetClaimsOfReplacedDisk()
 	n.startRestoreCheck(ctx)
 	options := recovery.Options{AcceptLoss: files.AcceptsLoss(), Rescan: files.ClaimRecordRemoved()}
 	repaired, err := n.recovery.Run(ctx, n.store, n.restoreCheck, options)

@@ -64,6 +64,20 @@ func (f Files) ClaimRecordRemoved() bool {
 	return f.hasClaimMirror() && !f.exists(f.path(claimRecordFileName))
 }
 
+// removeMirrorsOfReplacedDisk removes the mirrors of the claim record if MetadataDir has neither that record nor the
+// store's address. Nothing reads their contents without the record.
+func (f Files) removeMirrorsOfReplacedDisk() {
+	if !f.ClaimRecordRemoved() || f.exists(f.path(storeAddressFileName)) {
+		return
+	}
+	for _, dir := range f.LogDirs {
+		err := errors.Join(f.FS.Remove(path.Join(dir, claimRecordFileName)), f.FS.SyncDir(dir))
+		if err != nil { // a failed log directory must not stop the start
+			f.Logger.Debug("a mirror of the claim record was not removed", "dir", dir, "err", err)
+		}
+	}
+}
+
 // ForgetRestoredClaims removes remote-claim.json after a metadata repair, unless a log directory mirrors it. The outdated file
 // would make this broker's own later claims look like those of a process on a copy of its disks.
 func (f Files) ForgetRestoredClaims() error {

@@ -89,6 +89,15 @@ func (g *Gate) InitOwnership(clusterID string) *Ownership {
 	return g.ownership
 }
 
+// ForgetClaimsOfReplacedDisk keeps a cluster member's new metadata disk from passing for a restored one, whose
+// remote-claim.json the operator has removed. Call it before Verify, which records the store's address on that disk.
+func (g *Gate) ForgetClaimsOfReplacedDisk() {
+	recordsAddress := g.cfg.Store.Location().Scheme != objstore.SchemeMem
+	if recordsAddress && g.cfg.Metadata().Image().Clustered() {
+		g.cfg.Files.removeMirrorsOfReplacedDisk()
+	}
+}
+
 // Start compares the stores now, and again whenever a broker joins or restarts. The first topic that uses the store wakes a
 // dormant Ownership.
 func (g *Gate) Start() {

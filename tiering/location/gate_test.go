@@ -162,3 +162,20 @@ func TestWhichTopicsWantTheTier(t *testing.T) {
 	require.False(t, g.wantsTier(request.NewTopic{Name: "t"}))
 	require.True(t, g.wantsTier(request.NewTopic{Name: "t", Configs: map[string]string{image.RemoteStorageEnableKey: " TRUE"}}))
 }
+
+func TestAReplacedMetadataDiskIsNoRemovedClaimRecord(t *testing.T) {
+	for _, replaced := range []bool{false, true} {
+		files := newFiles()
+		files.LogDirs = []string{"/missing", "/logs"}
+		require.NoError(t, files.FS.MkdirAll("/logs"))
+		require.NoError(t, files.saveClaims([]byte(`{"format":1}`)))
+		files.removeMirrorsOfReplacedDisk()
+		require.True(t, files.hasClaimMirror())
+		require.NoError(t, files.remove(claimRecordFileName))
+		if !replaced {
+			require.NoError(t, disk.WriteFileAtomic(files.FS, files.path(storeAddressFileName), nil))
+		}
+		files.removeMirrorsOfReplacedDisk()
+		require.Equal(t, !replaced, files.ClaimRecordRemoved())
+	}
+}

@@ -193,9 +193,20 @@ func (g *Guard) guards(t *image.Topic) bool {
 	return g.restoreIsUnmarked() || g.cfg.Metadata.Image().RestoreAwaitsRecovery()
 }
 
-// Problem returns an error that summarizes the blocked partitions, or nil. It ignores topics under
-// recovery, which are compared with the store only after the recovery has written its backup.
+// Problem returns an error that says why writes or uploads wait, or nil.
 func (g *Guard) Problem() error {
+	if err := g.blockedPartitionsError(); err != nil {
+		return err
+	}
+	if g.restoreIsUnmarked() {
+		return errRestoreUnmarked
+	}
+	return g.cfg.Check.Unmounted()
+}
+
+// blockedPartitionsError summarizes the blocked partitions, or returns nil. It ignores topics under
+// recovery, which are compared with the store only after the recovery has written its backup.
+func (g *Guard) blockedPartitionsError() error {
 	if !g.active.Load() {
 		return nil
 	}
@@ -211,7 +222,7 @@ func (g *Guard) Problem() error {
 
 // Ahead returns ErrStoreAhead if the store is newer than any partition's metadata. Only a recovery resolves that error.
 func (g *Guard) Ahead() error {
-	if err := g.Problem(); errors.Is(err, ErrStoreAhead) {
+	if err := g.blockedPartitionsError(); errors.Is(err, ErrStoreAhead) {
 		return err
 	}
 	return nil
@@ -318,6 +329,7 @@ func (g *Guard) compareAll(ctx context.Context, due []guardedPartition) {
 	if owned && owner.ClusterID != g.cfg.Metadata.Image().ClusterID() {
 		storeErr = location.ErrOwnedByOtherCluster
 	}
+	storeErr = cmp.Or(storeErr, g.cfg.Check.Unmounted()) // an empty directory would match every partition
 	w := manifest.Writer{Store: g.cfg.Store, Layout: manifest.Layout{Store: g.cfg.Store.Location(), Location: owner.LocationID}}
 	var work errgroup.Group
 	work.SetLimit(concurrentPartitionsMax)

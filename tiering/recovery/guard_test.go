@@ -43,3 +43,14 @@ func TestDeletionsWaitForTheRestoreCheck(t *testing.T) {
 	require.Equal(t, []bool{false, false, false}, waiting())
 	require.NoError(t, g.AwaitRestoreCheck(t.Context()))
 }
+
+func TestARestoreThatTheControllerHasNotRecordedIsAProblem(t *testing.T) {
+	check := &RestoreCheck{answered: make(chan struct{}), finding: restoreFinding{number: 1}}
+	g := &Guard{cfg: GuardConfig{Check: check}, settled: make(chan struct{})}
+	require.NoError(t, g.Problem())
+	close(check.answered)
+	require.ErrorContains(t, g.Problem(), "upgrade those of an earlier release")
+	require.NoError(t, g.Ahead())
+	close(g.settled)
+	require.NoError(t, g.Problem())
+}

@@ -209,6 +209,7 @@ func (r *Recovery) Run(
 		comparedAll = err == nil && !tieredLater // the repair has skipped the untiered topics
 	}
 	r.cfg.Logger.Info("metadata.log.dir matches the logs", "segments_restored", segments)
+	comparedAll = comparedAll && check.Unmounted() == nil
 	r.final = o.AcceptLoss || (comparedAll && (r.behind || o.Rescan || check.foundDiskCopy()))
 	return r.behind || segments > 0, nil
 }

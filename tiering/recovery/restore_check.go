@@ -9,6 +9,7 @@ import (
 	"path"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -54,7 +55,7 @@ type RestoreCheck struct {
 	cfg           RestoreCheckConfig
 	recordRemoved bool
 	acceptsLoss   bool
-	storeWasEmpty bool // only checkMounted uses it
+	storeWasEmpty atomic.Bool
 	cancel        context.CancelFunc
 	done          sync.WaitGroup
 
@@ -143,6 +144,10 @@ func (c *RestoreCheck) run(ctx context.Context) {
 			c.finding = finding
 			c.saveFinding()
 			close(c.answered)
+			// An earlier start's finding holds the topics at once, but uploads still wait for the mount.
+			for c.Unmounted() != nil && chans.Sleep(ctx, comparisonRetryDelay) {
+				_, _ = c.ask(ctx)
+			}
 			return
 		}
 		if failures == 0 {

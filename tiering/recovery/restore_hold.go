@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"strandline/internal/cluster"
@@ -15,8 +16,12 @@ const (
 	// restoreWarningInterval is how often the log repeats that the controller has not recorded a restore.
 	restoreWarningInterval = time.Minute
 
-	causeRestoredDisks = "the cluster runs on restored disks"
+	causeRestoredDisks    = "the cluster runs on restored disks"
+	unmarkedRestoreRemedy = "start all voters, and upgrade those of an earlier release"
 )
+
+var errRestoreUnmarked = errors.New("uploads and deletions wait until the controller records a restore of the disks; " +
+	unmarkedRestoreRemedy)
 
 // actOnRestoreCheck carries the answer of the RestoreCheck out, and then lets the broker claim the store (V16). It does
 // nothing before the answer and after its first success.
@@ -57,7 +62,7 @@ func (g *Guard) markRestore(ctx context.Context, f restoreFinding) bool {
 	} else if time.Since(g.warned) >= restoreWarningInterval {
 		g.warned = time.Now()
 		g.cfg.Logger.Warn("the disks were restored from a backup; uploads and deletions wait for the controller",
-			"cause", f.cause, "err", err, "remedy", "start all voters, and upgrade those of an earlier release")
+			"cause", f.cause, "err", err, "remedy", unmarkedRestoreRemedy)
 	}
 	return err == nil
 }
@@ -65,11 +70,12 @@ func (g *Guard) markRestore(ctx context.Context, f restoreFinding) bool {
 // restoreIsUnmarked reports whether this broker has found a restore that the metadata does not show yet.
 func (g *Guard) restoreIsUnmarked() bool { return !isClosed(g.settled) && g.cfg.Check.foundRestore() }
 
-// AwaitRestoreCheck returns once the disks are known to be current, or the metadata records their restore.
+// AwaitRestoreCheck returns once the disks are known to be current, or the metadata records their restore. It fails
+// if the store is not mounted by then.
 func (g *Guard) AwaitRestoreCheck(ctx context.Context) error {
 	select {
 	case <-g.settled:
-		return nil
+		return g.cfg.Check.Unmounted()
 	case <-ctx.Done():
 		return ctx.Err()
 	}

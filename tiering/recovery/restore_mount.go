@@ -3,6 +3,7 @@ package recovery
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path"
 
@@ -27,7 +28,7 @@ func (c *RestoreCheck) checkMounted(ctx context.Context) error {
 		}
 		return nil
 	}
-	if c.storeWasEmpty {
+	if c.storeWasEmpty.Load() {
 		return errStoreUnmounted
 	}
 	if errors.Is(err, os.ErrNotExist) {
@@ -35,11 +36,24 @@ func (c *RestoreCheck) checkMounted(ctx context.Context) error {
 			return err
 		}
 	}
-	c.storeWasEmpty = true
+	c.storeWasEmpty.Store(true)
 	c.cfg.Logger.Error("the store's directory seems empty, so uploads and the retention of tiered topics wait",
 		"store", c.cfg.Store.Location(),
-		"remedy", "mount its disk; to go on with it as it is, remove "+mark+" and restart the broker")
+		"remedy", c.mountRemedy())
 	return errors.Join(errStoreUnmounted, disk.WriteFileAtomic(files.Ballast, mark, nil))
+}
+
+// Unmounted returns an error with the remedy while the store's directory seems not to be mounted.
+func (c *RestoreCheck) Unmounted() error {
+	if !c.storeWasEmpty.Load() || isClosed(c.responded) {
+		return nil
+	}
+	return fmt.Errorf("%w; %s", errStoreUnmounted, c.mountRemedy())
+}
+
+func (c *RestoreCheck) mountRemedy() string {
+	mark := path.Join(c.cfg.Files.MetadataDir, storeWasEmptyFile)
+	return "mount its disk; to go on with it as it is, remove " + mark + " and restart the broker"
 }
 
 func (c *RestoreCheck) hasUploads() bool {
