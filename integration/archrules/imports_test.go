@@ -113,7 +113,7 @@ var table = map[string][]string{
 	"broker/admin":                 {"internal/peer", "internal/keystore"},
 	"broker/security/sasl":         {"broker/security/audit", "internal/keystore"},
 
-	"tiering/objstore":      {"internal/disk"},
+	"tiering/objstore":      {"internal/disk", "internal/hostdial"},
 	"tiering/segmentobject": {"metadata/request", "internal/disk", "tiering/objstore", "broker/storage/recordbatch", "broker/storage/leaderepoch", "broker/storage/producerstate", "broker/storage/segment"},
 	"tiering/manifest":      {"metadata/request", "metadata/catalog", "metadata/image", "tiering/objstore", "broker/storage/leaderepoch"},
 	"tiering/upload":        {"tiering/objstore", "tiering/segmentobject"},

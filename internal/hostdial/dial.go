@@ -3,25 +3,40 @@ package hostdial
 import (
 	"cmp"
 	"context"
+	"math/rand/v2"
 	"net"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 )
 
 // nextAddressDelay is how long an address may be silent before the name's next one is tried too.
 const nextAddressDelay = 300 * time.Millisecond
 
-var system = resolver{lookupHost: net.DefaultResolver.LookupHost}
+var (
+	nodes    = resolver{lookupHost: net.DefaultResolver.LookupHost}
+	services = resolver{lookupHost: net.DefaultResolver.LookupHost, service: true}
+)
 
 // Dial connects to host:port with the socket options of d.
 func Dial(ctx context.Context, d *net.Dialer, address string) (net.Conn, error) {
+	return nodes.dialAddress(ctx, d, address)
+}
+
+// DialService is Dial for a name with many changing addresses, such as an object store's. It remembers an answer for
+// only a minute, and spreads connections over the remembered addresses. The timeout of d does not cover the lookup.
+func DialService(ctx context.Context, d *net.Dialer, address string) (net.Conn, error) {
+	return services.dialAddress(ctx, d, address)
+}
+
+func (r *resolver) dialAddress(ctx context.Context, d *net.Dialer, address string) (net.Conn, error) {
 	host, port, err := net.SplitHostPort(address)
 	_, notIP := netip.ParseAddr(host)
 	if err != nil || host == "" || notIP == nil {
 		return d.DialContext(ctx, "tcp", address)
 	}
-	return system.dial(ctx, host, func(ctx context.Context, ip string) (net.Conn, error) {
+	return r.dial(ctx, host, func(ctx context.Context, ip string) (net.Conn, error) {
 		return d.DialContext(ctx, "tcp", net.JoinHostPort(ip, port))
 	})
 }
@@ -50,6 +65,9 @@ func (r *resolver) dial(ctx context.Context, host string, connect connector) (ne
 	var answered <-chan struct{}
 	if !l.finished() || !slices.Equal(untried, l.addresses) {
 		answered = l.done
+		if r.service {
+			untried = shuffled(untried)
+		}
 	}
 	var tried []string
 	for failed := 0; len(untried) > 0 || failed < len(tried); {
@@ -76,6 +94,17 @@ func (r *resolver) dial(ctx context.Context, host string, connect connector) (ne
 		}
 	}
 	return nil, cmp.Or(err, error(&net.AddrError{Addr: host, Err: "no address"}))
+}
+
+// shuffled varies the order of addresses, as a name server does. The preferred IP version stays first.
+func shuffled(addresses []string) []string {
+	out := slices.Clone(addresses)
+	preferred := 0
+	for preferred < len(out) && strings.Contains(out[preferred], ":") == strings.Contains(out[0], ":") {
+		preferred++
+	}
+	rand.Shuffle(preferred, func(i, j int) { out[i], out[j] = out[j], out[i] })
+	return out
 }
 
 // try reports one attempt to results. If the caller has left, it closes the connection instead.

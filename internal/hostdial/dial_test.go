@@ -73,3 +73,30 @@ func TestDialsWhileTheNameServerChanges(t *testing.T) {
 		}
 	})
 }
+
+func TestAServiceBehindASlowNameServer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const slow = 15 * time.Second
+		r := resolver{service: true}
+		r.lookupHost = func(context.Context, string) ([]string, error) {
+			time.Sleep(slow)
+			return []string{"a", "b", "c", "::d"}, nil
+		}
+		reached := map[string]bool{}
+		dial := func(times int) time.Duration {
+			began := time.Now()
+			for range times {
+				conn, err := r.dial(t.Context(), "store", fakeConnect)
+				require.NoError(t, err)
+				to, _ := conn.(connTo)
+				reached[to.ip] = true
+			}
+			return time.Since(began)
+		}
+		require.Equal(t, slow, dial(1))
+		require.Equal(t, lookupPatience, dial(200))
+		require.Equal(t, map[string]bool{"a": true, "b": true, "c": true}, reached)
+		time.Sleep(slow + serviceAnswerAgeMax)
+		require.Equal(t, slow, dial(1), "an old answer is not used")
+	})
+}

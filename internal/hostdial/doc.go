@@ -4,7 +4,8 @@
 // after its callers have left, and the process remembers the answer. While a later lookup is slow or fails, dials use
 // that answer. A name that no longer exists is forgotten.
 //
-// A remembered address can be of any age, so callers must check who answers there.
+// With Dial, a remembered address can be of any age, so callers must check who answers there. DialService is for
+// callers that cannot always do so.
 //
 // Owns: the last addresses of each name, in memory.
 //

@@ -13,6 +13,8 @@ const (
 	lookupPatience = 200 * time.Millisecond
 	// lookupTimeout leaves time for several search domains, each with a silent name server.
 	lookupTimeout = time.Minute
+	// serviceAnswerAgeMax is short, because an address that a service has given up can pass to another server.
+	serviceAnswerAgeMax = time.Minute
 	// namesMax bounds the memory, because another cluster chooses the names that it advertises.
 	namesMax = 4096
 )
@@ -23,6 +25,7 @@ var ErrSlowLookup = errors.New("the name server has not answered yet")
 // resolver runs one lookup of a name at a time, and keeps the latest.
 type resolver struct {
 	lookupHost func(ctx context.Context, host string) ([]string, error)
+	service    bool // see DialService
 
 	mu     sync.Mutex
 	latest map[string]*lookup
@@ -36,8 +39,9 @@ type lookup struct {
 	done     chan struct{}
 
 	// These are valid once done is closed.
-	addresses []string
-	err       error
+	addresses  []string
+	answeredAt time.Time // when a name server gave the addresses
+	err        error
 }
 
 // lookUp returns the lookup of host that is under way, or starts one.
@@ -49,7 +53,10 @@ func (r *resolver) lookUp(host string) *lookup {
 		if !last.finished() {
 			return last
 		}
-		l.previous = last.addresses
+		if !r.service || time.Since(last.answeredAt) < serviceAnswerAgeMax {
+			l.previous = last.addresses
+			l.answeredAt = last.answeredAt
+		}
 	}
 	if r.latest == nil || len(r.latest) >= namesMax {
 		r.latest = map[string]*lookup{}
@@ -68,6 +75,7 @@ func (r *resolver) run(l *lookup) {
 	switch {
 	case err == nil:
 		l.addresses = addresses
+		l.answeredAt = time.Now()
 	case len(l.previous) == 0 || (isDNS && dns.IsNotFound):
 		l.err = err
 	default:

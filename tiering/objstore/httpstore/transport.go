@@ -2,6 +2,7 @@ package httpstore
 
 import (
 	"bytes"
+	"context"
 	"crypto/tls"
 	"errors"
 	"io"
@@ -10,11 +11,16 @@ import (
 	"regexp"
 	"strings"
 	"time"
+
+	"strandline/internal/hostdial"
 )
 
 // ConfigureTransport tunes t for object stores. It sets no request timeout, because objstore.Guard cancels requests that make no progress.
 func ConfigureTransport(t *http.Transport) {
-	t.DialContext = (&net.Dialer{Timeout: 10 * time.Second, KeepAlive: 15 * time.Second}).DialContext
+	dialer := &net.Dialer{Timeout: 10 * time.Second, KeepAlive: 15 * time.Second}
+	t.DialContext = func(ctx context.Context, _, address string) (net.Conn, error) {
+		return hostdial.DialService(ctx, dialer, address)
+	}
 	t.TLSHandshakeTimeout = 10 * time.Second
 	t.ExpectContinueTimeout = time.Second
 	t.IdleConnTimeout = 90 * time.Second
