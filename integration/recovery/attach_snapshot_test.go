@@ -73,3 +73,22 @@ func TestAnAttachmentFollowsTheSourcesSnapshot(t *testing.T) {
 	view.awaitOutput("behind the source's store", "topic", "describe", "orders")
 	require.Equal(t, source.records("orders"), view.records("orders"))
 }
+
+func TestNoClientTakesTheNameOfATopicThatTheSourceDeleted(t *testing.T) {
+	t.Parallel()
+	_, store := folderStore(t)
+	store["auto.create.topics.enable"] = "true"
+	store[windowKey] = "3600000"
+	source := startSite(t, 1, store)
+	source.create("orders", 1)
+	source.fill("orders", 1, 1, "v")
+	source.flush()
+	want := source.records("orders")
+	before := now(t)
+	source.run("topic", "delete", "orders")
+	source.flush()
+	view := startSite(t, 1, attachedTo(store))
+	require.ErrorIs(t, view.askFor("orders"), kerr.UnknownTopicOrPartition)
+	view.attach("--execute", "--as-of", before)
+	require.Equal(t, want, view.records("orders"))
+}

@@ -32,7 +32,7 @@ const (
 	schemaIDKey              = "id"
 	// maxRememberedDeletedTopics limits how many deleted topics' settings are kept, since each deletion rewrites them all.
 	maxRememberedDeletedTopics = 5000
-	maxDeletedTopicBytes       = 4 << 10
+	maxDeletedTopicBytes       = 4<<10 + 260 // the settings, and the longest name
 	// maxExclusionBytes fits a filter with the longest name, principal and host that an ACL can have.
 	maxExclusionBytes = 100_000
 	// configRecordSplitBytes is the size at which a record is split. It leaves room for one more config change.
@@ -226,6 +226,8 @@ type DeletedTopic struct {
 	Configs         map[string]string `json:"configs,omitempty"`
 	// LeaderEpoch is the highest leader epoch of the topic's partitions. Share groups may have seen it.
 	LeaderEpoch cluster.LeaderEpoch `json:"leaderEpoch,omitempty"`
+	// Name is empty if a release up to 0.7 wrote the entry.
+	Name string `json:"name,omitempty"`
 }
 
 // ExistsOrRecoverable reports whether a topic exists, or was deleted and may still be recovered.
@@ -265,7 +267,8 @@ func (i *Image) DeletedTopicRecords(topics []*Topic, nowMs, windowMs int64) []co
 		for _, p := range t.Partitions {
 			epoch = max(epoch, p.LeaderEpoch)
 		}
-		text, _ := json.Marshal(DeletedTopic{nowMs, t.Replication(), t.TieredByDefault, t.Configs, epoch}) // the type always encodes
+		deleted := DeletedTopic{nowMs, t.Replication(), t.TieredByDefault, t.Configs, epoch, t.Name}
+		text, _ := json.Marshal(deleted) // the type always encodes
 		if windowMs > 0 && t.Tiered && len(notes) < maxRememberedDeletedTopics && len(text) <= maxDeletedTopicBytes {
 			notes[cluster.UUID(t.ID).String()] = string(text)
 		}

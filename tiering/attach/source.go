@@ -22,6 +22,8 @@ type source struct {
 	// tiered holds the topics that can be attached, by name.
 	tiered     map[string]*backup.Topic
 	uploadsOff map[cluster.TopicID]bool
+	// deleted holds the deleted topics that an attachment as of an earlier time may still find, by name.
+	deleted map[string][]cluster.TopicID
 }
 
 func newSource(snapshot *backup.Snapshot) source {
@@ -30,6 +32,12 @@ func newSource(snapshot *backup.Snapshot) source {
 		topics:     map[cluster.TopicID]*backup.Topic{},
 		tiered:     map[string]*backup.Topic{},
 		uploadsOff: map[cluster.TopicID]bool{},
+		deleted:    map[string][]cluster.TopicID{},
+	}
+	for id, t := range snapshot.Deleted {
+		if t.Name != "" {
+			s.deleted[t.Name] = append(s.deleted[t.Name], cluster.TopicID(id))
+		}
 	}
 	for i := range snapshot.Topics {
 		t := &snapshot.Topics[i]
@@ -86,11 +94,16 @@ func (f *Follower) readSource(ctx context.Context) (source, error) {
 // attachable returns the source's tiered topic of a name. It returns nil if there is none, or if it was deleted here.
 func (f *Follower) attachable(s source, name string) *backup.Topic {
 	t := s.tiered[name]
-	isIt := func(d catalog.DeletedTopic) bool { return d.Topic == cluster.TopicID(t.ID) }
-	if t == nil || slices.ContainsFunc(f.cfg.Metadata.Catalog().DeletedTopics(), isIt) {
+	if t == nil || !f.mayAttach(cluster.TopicID(t.ID)) {
 		return nil
 	}
 	return t
+}
+
+// mayAttach is false for a topic that was deleted in this cluster.
+func (f *Follower) mayAttach(id cluster.TopicID) bool {
+	isIt := func(d catalog.DeletedTopic) bool { return d.Topic == id }
+	return !slices.ContainsFunc(f.cfg.Metadata.Catalog().DeletedTopics(), isIt)
 }
 
 // RefuseAutoCreation returns the reason for each topic that must not be created automatically, because a later
@@ -100,7 +113,9 @@ func (f *Follower) RefuseAutoCreation(ctx context.Context, names []string) map[s
 		return nil
 	}
 	s := f.knownSource()
-	isFree := func(name string) bool { return f.attachable(s, name) == nil }
+	isFree := func(name string) bool {
+		return f.attachable(s, name) == nil && !slices.ContainsFunc(s.deleted[name], f.mayAttach)
+	}
 	var err error
 	// Clients repeat a refused request several times a second, so a recent snapshot is enough to refuse.
 	if slices.ContainsFunc(names, isFree) || f.cfg.Now().Sub(s.listedAt) >= f.cfg.Interval {
@@ -108,10 +123,14 @@ func (f *Follower) RefuseAutoCreation(ctx context.Context, names []string) map[s
 	}
 	refusals := map[string]error{}
 	for _, name := range names {
-		if !isFree(name) {
+		switch {
+		case f.attachable(s, name) != nil:
 			refusals[name] = request.Refuse(request.ErrPolicyViolation, "The attached store has a topic %s. "+
 				"Add it with `strandline tier attach`, or take its name with `strandline topic create`.", name)
-		} else if err != nil {
+		case !isFree(name):
+			refusals[name] = request.Refuse(request.ErrPolicyViolation, "The source has deleted a topic %s. "+
+				"Add it with `strandline tier attach --as-of`, or take its name with `strandline topic create`.", name)
+		case err != nil:
 			refusals[name] = request.Refuse(request.ErrPolicyViolation, "The attached store cannot be read, "+
 				"and may have a topic %s. See `strandline tier status`, or use `strandline topic create`.", name)
 		}
