@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"syscall"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -149,7 +150,9 @@ func Open(cfg Config) (*DB, error) {
 		Logger:                      engineLog,
 		EventListener: &pebble.EventListener{
 			BackgroundError: func(err error) {
-				log.Error("metadata store background work failed", "err", err)
+				if files.retries.failed(time.Now()) {
+					log.Error("metadata store background work failed", "err", err)
+				}
 				if cfg.Damaged != nil && pebble.IsCorruptionError(err) {
 					cfg.Damaged(&CorruptError{Dir: cfg.Dir, Cause: err})
 				}

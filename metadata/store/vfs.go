@@ -29,6 +29,7 @@ type fsAdapter struct {
 	fatal func(err error)
 	// background is Config.Background.
 	background bool
+	retries    retryPacer
 }
 
 // Phases of a DB.
@@ -66,6 +67,10 @@ func (a *fsAdapter) syncMarkerFolder(name string) error {
 
 // Create replaces an existing file instead of truncating it, because a checkpoint may hold a hard link to that file.
 func (a *fsAdapter) Create(name string, _ vfs.DiskWriteCategory) (vfs.File, error) {
+	if path.Ext(name) == ".sst" && a.phase.Load() == phaseRunning {
+		// Pebble holds its lock while it reports a failure, but not here, so commits go on during the pause.
+		time.Sleep(a.retries.pause(time.Now()))
+	}
 	if err := a.syncMarkerFolder(name); err != nil {
 		return nil, err
 	}

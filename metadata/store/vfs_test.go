@@ -3,6 +3,7 @@ package store
 import (
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -12,6 +13,6 @@ import (
 
 func TestCreateFailsInAMissingFolder(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "removed")
-	_, err := (&fsAdapter{disk: disk.OS(), dir: dir}).Create(filepath.Join(dir, "000001.sst"), "")
+	_, err := (&fsAdapter{phase: new(atomic.Int32), disk: disk.OS(), dir: dir}).Create(filepath.Join(dir, "000001.sst"), "")
 	require.ErrorIs(t, err, os.ErrNotExist)
 }
