@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"time"
 
 	"strandline/broker/storage/cleaner"
 	"strandline/internal/disk"
@@ -16,6 +17,9 @@ const (
 	inodeEvictionStep = 128
 	// inodeEvictionTime is how long one round may go on evicting. The other housekeeping waits meanwhile.
 	inodeEvictionTime = reclaimSpaceInterval / 2
+	// inodeWarningDelay gives evictions time to end a shortage before the operator is told.
+	inodeWarningDelay = time.Minute
+	inodeRemedy       = "check `df -i` and `strandline tier status`, then enlarge the disk or remove other programs' files"
 )
 
 // inodePressure decides when uploaded segments are evicted to free inodes: from below a tenth of the file system's
@@ -36,6 +40,32 @@ func (p *inodePressure) update(u disk.Usage, probed bool) {
 	case p.wanted > 0 || u.FreeInodes < begin:
 		p.wanted = end - u.FreeInodes
 	}
+}
+
+// reportInodes logs a lasting shortage of inodes once. A full directory has its own report.
+func (s *Space) reportInodes(d *dir, u disk.Usage, now time.Time) {
+	h := &d.room
+	switch {
+	case h.inodes.wanted == 0 || h.full.Load():
+		h.inodesShortSince = time.Time{}
+		h.inodeWarning.Store(false)
+	case h.inodesShortSince.IsZero():
+		h.inodesShortSince = now
+	case now.Sub(h.inodesShortSince) >= inodeWarningDelay && !h.inodeWarning.Load():
+		h.inodeWarning.Store(true)
+		s.logger.Warn("log directory has few free inodes",
+			"dir", d.Path, "free_inodes", u.FreeInodes, "total_inodes", u.TotalInodes, "remedy", inodeRemedy)
+	}
+}
+
+// InodeWarnings describes each log directory that still takes writes, but has a lasting shortage of inodes.
+func (s *Space) InodeWarnings() (warnings []string) {
+	for _, d := range s.dirs {
+		if d.room.inodeWarning.Load() && d.offlineErr() == nil {
+			warnings = append(warnings, "log directory "+d.Path+" has few free inodes: "+inodeRemedy)
+		}
+	}
+	return warnings
 }
 
 // evictForInodes runs one round of evictions, if the directory is short of inodes. Every segment frees equally many,

@@ -2,9 +2,11 @@ package replicas
 
 import (
 	"math"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -66,11 +68,18 @@ func TestFewInodesEvictUploadedSegments(t *testing.T) {
 		pass()
 		require.EqualValues(t, 2, n.get(topic, 0).LocalLogStartOffset(), "only uploaded segments go")
 		n.sealSegments(topic, 1) // clients still write
+		require.Empty(t, n.m.Space.InodeWarnings())
+		time.Sleep(inodeWarningDelay)
+		pass()
+		require.Len(t, n.m.Space.InodeWarnings(), 1)
+		require.Equal(t, 1, strings.Count(n.log.String(), "log directory has few free inodes"))
 
 		remote.set(30)
 		pass()
 		require.GreaterOrEqual(t, fs.free(), uint64(100))
 		require.Less(t, fs.free(), uint64(100+filesPerSegment), "no more go than needed")
+		pass()
+		require.Empty(t, n.m.Space.InodeWarnings())
 		require.Zero(t, n.get(topic, 0).LogStartOffset())
 	})
 }

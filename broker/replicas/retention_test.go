@@ -3,6 +3,7 @@ package replicas
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"path"
 	"sync"
 	"sync/atomic"
@@ -265,7 +266,9 @@ func tieredNode(t *testing.T, fs disk.FS, ctl *controller, remote *tier) *node {
 	n.dirs, err = logdir.Open(logdir.Config{FS: fs, Dirs: []string{"/data/logs"}, MetadataDir: metadataDir, NodeID: self})
 	require.NoError(t, err)
 	require.NoError(t, n.dirs.Init(clusterID))
-	n.m = New(Config{FS: fs, Dirs: n.dirs, Broker: brokerConfig(t, nil), Watch: ctl, Remote: remote, Keeper: remote})
+	cfg := Config{FS: fs, Dirs: n.dirs, Broker: brokerConfig(t, nil), Watch: ctl, Remote: remote, Keeper: remote}
+	cfg.Logger = slog.New(slog.NewTextHandler(&n.log, nil))
+	n.m = New(cfg)
 	remote.changed = func() {
 		for tp := range n.m.hosted.all() {
 			n.m.hosted.changes.Touch(tp)

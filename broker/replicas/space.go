@@ -67,9 +67,11 @@ type headroom struct {
 	measuredAt atomic.Int64 // when a write last measured free space, in Unix nanoseconds
 	// quota: the last refusal was EDQUOT. fewInodes: fewer than inodesReserved are free.
 	quota, fewInodes atomic.Bool
+	inodeWarning     atomic.Bool // see InodeWarnings
 	// Only the housekeeping goroutine uses the fields below.
 	underPressure           bool // full, or short of bytes
 	inodes                  inodePressure
+	inodesShortSince        time.Time
 	loggedAt                time.Time // when the incident was last logged; zero outside one
 	relieve, probed, tended time.Time
 }
@@ -217,6 +219,7 @@ func (s *Space) check(ctx context.Context, now time.Time) {
 			d.room.relieve = now
 			s.reclaimSpace(ctx, d)
 		}
+		s.reportInodes(d, usage, now)
 		s.ensureBallast(d, now)
 	}
 }

@@ -297,6 +297,7 @@ func (r *Reporter) answerProbe(ctx context.Context, probe report.ProbeRequest) r
 		answer.Unopened = len(unopened)+starved > 0
 		answer.Opening = r.openingReplicas(ctx)
 	}
+	answer.Findings = append(answer.Findings, findingsOf("few-free-inodes", r.Replicas.Space.InodeWarnings()...)...)
 	if writable, reasons := r.Replicas.Space.Writable(); !writable {
 		answer.Full = reasons
 	}
