@@ -57,7 +57,7 @@ func (a *Auth) guard(listener string) peer.Guard {
 		g.TLS = func(ctx context.Context, raw net.Conn) (net.Conn, string, error) {
 			c, err := store.Accept(ctx, raw)
 			if err != nil {
-				return nil, "", err
+				return nil, "", closedAsEOF(err)
 			}
 			return c, c.Principal(), nil
 		}

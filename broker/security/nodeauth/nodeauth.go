@@ -97,11 +97,8 @@ func (a *Auth) credentialsOf(listener string) (creds peer.Credentials, err error
 func TLSConnector(store *keystore.Store) func(context.Context, net.Conn, string) (net.Conn, error) {
 	return func(ctx context.Context, raw net.Conn, host string) (net.Conn, error) {
 		c, err := store.Connect(ctx, raw, host)
-		if f, ok := errors.AsType[*keystore.Failure](err); ok && f.Cause == keystore.Closed {
-			return nil, io.EOF
-		}
 		if err != nil {
-			return nil, err
+			return nil, closedAsEOF(err)
 		}
 		return c, nil
 	}
@@ -165,4 +162,13 @@ func (a *Auth) listenerOf(to peer.Endpoint) string {
 		}
 	}
 	return a.controller
+}
+
+// closedAsEOF returns io.EOF for a TLS handshake that the other end has closed, so that the mesh sees a hang-up.
+// A node that refuses a certificate sends an alert first, which gives another error.
+func closedAsEOF(err error) error {
+	if f, ok := errors.AsType[*keystore.Failure](err); ok && f.Cause == keystore.Closed {
+		return io.EOF
+	}
+	return err
 }

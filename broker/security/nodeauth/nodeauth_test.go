@@ -226,3 +226,11 @@ func TestOnlyANodeOfAClusterNeedsItsOwnLogin(t *testing.T) {
 	_, err = open(t, at, "alice", "secret")
 	require.ErrorContains(t, err, "may not act as a node")
 }
+
+func TestAClosedTLSHandshakeIsNoWarning(t *testing.T) {
+	n := startNode(t, secured)
+	for cause, level := range map[keystore.Cause]string{keystore.Closed: "INFO", keystore.WrongProtocol: "WARN"} {
+		n.guard("CONTROLLER").Audit(peer.AuthAttempt{Err: closedAsEOF(&keystore.Failure{Cause: cause})})
+		require.Contains(t, n.audited(), "level="+level)
+	}
+}
