@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"strandline/integration/kit"
 )
@@ -108,4 +109,21 @@ func TestADeletionNamesWhatItCouldNotUpload(t *testing.T) {
 	require.Contains(t, s.notes("topic", "delete", "t"),
 		"cannot return: offsets 0 to 1 and any later ones in partition 0")
 	require.Regexp(t, "cannot return.*offsets 0 to 1.*remote.log.copy.disable", s.Node(1).Log())
+}
+
+func TestADeletionUploadsTheRecordsBeforeAnOpenTransaction(t *testing.T) {
+	t.Parallel()
+	_, store := folderStore(t)
+	store[windowKey] = "3600000"
+	s := startSite(t, 1, store)
+	s.create("t", 1, "internal.segment.bytes=1048576", "segment.ms=3600000")
+	s.fill("t", 1, 2, "v")
+	want := s.records("t")
+	producer := s.transactor("t")
+	require.NoError(t, producer.BeginTransaction())
+	require.NoError(t, producer.ProduceSync(t.Context(), kgo.StringRecord("open")).FirstErr())
+	require.Contains(t, s.notes("topic", "delete", "t"), "cannot return: offsets 2 to 2 ")
+	s.recover("--topic", "t", "--execute")
+	s.run("tier", "resume")
+	require.Equal(t, want, s.records("t"))
 }
