@@ -16,17 +16,72 @@ PREFIX ?= /usr/local
 # No binary here keeps debug information, so the compiler need not write it.
 STATIC = CGO_ENABLED=0 GOFLAGS="-gcflags=all=-dwarf=false $$($(GO) env GOFLAGS) -trimpath"
 
-.PHONY: help build build-table test-table test-long-table bench-table install check-release release dependencies image chart push-chart manifests check-store run cluster test test-rest test-all test-deploy test-nightly nightly-tests nightly-seeds nightly-loops nightly-race tools tools-deploy lint deadcode bench bench-kafka bench-tier bench-age bench-idle bench-partitions bench-mirror bench-bucket docs clean \
-  test-long test-long-upgrades test-long-cluster test-long-steady test-long-bucket-seeds test-long-queue-seeds test-long-mirror-seeds test-long-attach-seeds test-long-migration test-long-transactions test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak test-long-groups test-long-clients test-long-compaction test-long-security test-long-recovery test-long-operating test-long-bucket test-long-seeds test-long-scale test-long-brokers test-long-release test-long-helm test-long-terraform fuzz
+##@ Every day
 
-help: ## this list
-	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## /\t/' | expand -t 24
+.PHONY: help build build-table check-store run cluster test test-rest test-table tools lint install docs clean
+
+help:
+	@sed -nE 's/^##@ (.*)/@\1/p; s/^([a-z-]+):[^#]*## /  \1	/p' $(MAKEFILE_LIST) | tr @ '\n' | expand -t 27
 
 build: ## bin/strandline, one static binary
 	$(STATIC) $(GO) build -ldflags '$(LDFLAGS)' -o $(BIN) ./cmd/strandline
 
 build-table: ## bin/strandline-table, which `strandline table` runs; a Go module of its own
 	$(STATIC) $(GO) build -C table -ldflags '$(LDFLAGS)' -o '$(abspath $(BIN))-table' .
+
+# Another program's STORE may be in the environment. One on the command line overrides this line.
+STORE := $(filter minio,$(STORE))
+check-store:
+	@[[ '$(STORE)' =~ ^(minio)?$$ ]] || { echo "STORE=$(STORE): want minio, or nothing for a directory" >&2; exit 2; }
+
+# Small segments, little local retention and short pauses, so that the tier and
+# compaction are seen at work after a few megabytes. The last line restores two
+# defaults that --dev changes, so that the quick start shows the state of the backup
+# and keeps the usual disk reserve.
+run: SERVER = $(if $(STORE),@exec $(SHELL) cmd/run-minio.sh ./$(BIN),./$(BIN) server --dev --data-dir ./data)
+run: check-store build ## a broker in the foreground on ./data, with a directory as its tier; STORE=minio starts MinIO as the tier, on ./data/minio
+	$(SERVER) \
+	  --set log.segment.bytes=1048576 --set log.roll.ms=10000 --set log.local.retention.bytes=4194304 \
+	  --set log.initial.task.delay.ms=1000 --set log.retention.check.interval.ms=2000 \
+	  --set remote.log.manager.task.interval.ms=1000 --set log.cleaner.backoff.ms=2000 \
+	  --set log.remote.copy.max.lag.ms=3600000 --set disk.reserved.bytes=268435456
+
+cluster: check-store build ## three brokers in the foreground on ./data/cluster; clients at localhost:9092, 9094 and 9096; SECURE=1 adds TLS, logins and ACLs, and STORE=minio adds MinIO
+	@exec $(SHELL) cmd/cluster.sh $(BIN)
+
+test: build ## the quick loop, with only Go: format, unit tests and a smoke test of the binary; TESTFLAGS=-race adds the race detector
+	$(STATIC) $(GO) run ./integration/testrun quick '-binary=$(abspath $(BIN))' $(TESTFLAGS)
+
+test-rest: tools ## the integration suites, and the unit tests that need tools; a missing tool is a failure
+	STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) run ./integration/testrun rest $(TESTFLAGS)
+
+# The tests of table/ run the two binaries as make builds them.
+TABLE = TEST_STRANDLINE_BINARY='$(abspath $(BIN))' $(STATIC) $(GO) test -C table -count=1 -ldflags=-w
+
+test-table: tools build build-table ## the tests of the table writer; pyiceberg and DuckDB read its tables
+	STRANDLINE_REQUIRE_TOOLS=1 $(TABLE) $(TESTFLAGS) ./...
+
+tools: ## install what a Debian machine lacks: kcat, clients of Python and Node, strace, Chromium, S3 servers, Apache Kafka's tools, Prometheus, golangci-lint, deadcode
+	./integration/tools.sh
+
+# Where `make tools` has not installed a linter, go run builds it.
+TOOLBIN = $(or $(shell $(GO) env GOBIN),$(firstword $(subst :, ,$(shell $(GO) env GOPATH)))/bin)
+LINT_VERSION = $(shell sed -n 's/^lint_version=//p' integration/tools.sh)
+GOLANGCI = $(or $(shell PATH="$(TOOLBIN):$$PATH"; command -v golangci-lint),$(GO) run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v$(LINT_VERSION))
+# The linter's cache holds paths. Shared between checkouts, it misses the nolint comments of one that is gone.
+# The linter spends much of its time collecting garbage, unless it may use more memory.
+LINT = GOGC=400 GOMEMLIMIT=6GiB $(STATIC) GOLANGCI_LINT_CACHE='$(CURDIR)/bin/lint-cache' $(GOLANGCI) run
+
+# With other tags the linter analyses all imports again, so one pass has the tags together. It
+# leaves out planted, which would compile most packages again. The last passes are small.
+# They take the files that these tags or Linux leave out.
+LINT_TAGS := --build-tags steps,deploy,moto
+lint: deadcode ## deadcode, and golangci-lint on all code, also that behind build tags or for other systems
+	$(LINT) $(LINT_TAGS) ./...
+	cd table && $(LINT) ./...
+	$(LINT) $(LINT_TAGS) --disable unused,revive server/serve/steps_off.go
+	$(LINT) --build-tags planted ./internal/planted
+	GOOS=darwin $(LINT) --tests=false --disable unused ./broker/wire ./internal/background ./internal/disk ./internal/planted
 
 # An existing server is not rebuilt, so `make build && sudo make install` needs no Go as root.
 # Only with Go is the table writer built, if it is missing or has another version.
@@ -48,6 +103,69 @@ share = umask 022 && $(BIN) docs man "$(1)/man/man1" && \
   $(BIN) completion bash >"$(1)/bash-completion/completions/strandline" && \
   $(BIN) completion zsh >"$(1)/zsh/site-functions/_strandline" && \
   $(BIN) completion fish >"$(1)/fish/vendor_completions.d/strandline.fish"
+
+docs: build build-table ## write the generated reference pages
+	./$(BIN) docs apis > docs/apis.md
+	./$(BIN) docs config > docs/configuration.md
+	./$(BIN) docs metrics > docs/metrics.md
+	{ ./$(BIN) docs commands && ./$(BIN)-table docs; } > docs/commands.md
+
+clean: ## remove what was built; never ./data
+	rm -rf bin dist coverage.out
+
+##@ More checks
+
+.PHONY: deadcode test-all test-deploy test-nightly nightly-tests nightly-seeds nightly-loops nightly-race tools-deploy
+
+DEADCODE_VERSION = $(shell sed -n 's/^deadcode_version=//p' integration/tools.sh)
+DEADCODE = $(or $(shell PATH="$(TOOLBIN):$$PATH"; command -v deadcode),$(GO) run golang.org/x/tools/cmd/deadcode@$(DEADCODE_VERSION))
+KEPT := integration/archrules/kept.txt
+
+# deadcode exits with 0 whatever it finds, so awk fails for a name that KEPT lacks.
+deadcode: ## fail for a function that the binary cannot reach
+	set -o pipefail; $(STATIC) $(DEADCODE) -tags steps -filter '^strandline/' \
+	  -f '{{range .Funcs}}{{printf "%s.%s %s\n" $$.Path .Name .Position}}{{end}}' ./cmd/strandline | \
+	  awk 'NR == FNR { kept["strandline/" $$1]; next } NF && !($$1 in kept) { print $$2 ": the product never calls " $$1; dead = 1 } END { exit dead }' $(KEPT) -
+
+test-all: tools ## make test, make test-rest and their nightly tests in one run, with the race detector
+	STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) run ./integration/testrun all -race $(TESTFLAGS)
+
+test-deploy: tools tools-deploy ## the gate's tests of Terraform, the container and Kubernetes; some need root
+	$(STATIC) $(GO) run ./integration/testrun deploy $(TESTFLAGS)
+
+# Each day has 8 seeds of its own. A test with one seed takes the first.
+SEED ?= $(shell date -u +%Y%m%d00)
+SIMULATED = TestSeeds|TestLoneBroker|TestTables|TestBuckets|TestQueues|TestMirrors|TestAttach|TestMoves|TestTotalLoss|TestSeams
+RANDOMISED = TestKill|TestDiskErrors|TestPowerLoss|TestPowerLossMidway|TestCommitsSurviveKills|TestCommitsSurvivePowerLoss|TestOffsetsAreLinearizable|TestCrowdThroughKillsAndPauses|TestDamagedFilesAreMadeAgain|TestHostileGroupRequests|TestChangesWhileCompacting|TestTierOnEqualsTierOff
+SEEDED = STRANDLINE_SEED=$(SEED)-$$(($(SEED) + 7)) STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) run ./integration/testrun all
+
+# -k runs the seeds after a failure too, and -j1 keeps the parts from starving each other.
+test-nightly: tools tools-deploy ## the tests that .ci/run leaves out, and the randomised ones with today's seeds; SEED=N chooses the first; some need root
+	$(MAKE) -k -j1 -o tools -o tools-deploy nightly-tests nightly-seeds nightly-loops nightly-race
+
+nightly-tests: tools tools-deploy ## only the tests that .ci/run leaves out
+	./integration/tools.sh msk-iam
+	./integration/deploy/tools.sh engine
+	STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) run ./integration/testrun nightly
+
+nightly-seeds: tools ## only the randomised tests, with the seeds from SEED on
+	@echo "to repeat these seeds: make nightly-seeds SEED=$(SEED)"
+	$(SEEDED) '-run=^($(SIMULATED)|$(RANDOMISED))$$' ./integration/{simulation,seams,crashes,protocol,compaction,tier}
+
+# -short cuts the loops of fixed seeds in these two packages. make test-long-seeds has the others.
+nightly-loops:
+	$(STATIC) $(GO) test -count=1 -vet=off ./metadata/node ./tiering/compaction
+
+# .ci/run gives the race detector only to the other packages.
+nightly-race: tools
+	STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) run ./integration/testrun all -race '-skip=^TestOn(SeaweedFS|Versity|Garage)$$' ./{admin,cmd,schema,server,strandlinetest}/... ./tiering/objstore/drivers
+
+tools-deploy: ## install the tools of test-deploy
+	./integration/deploy/tools.sh
+
+##@ Releases
+
+.PHONY: check-release release dependencies image chart push-chart manifests
 
 # A release has the version of its tag. Between tags, the commit's time makes each
 # package an upgrade of the ones before it.
@@ -100,255 +218,5 @@ manifests: ## copy the alerts into the Helm chart, and render terraform/kubernet
 	cp terraform/monitoring/alerts.yml terraform/helm/strandline/
 	$(call tool-path,helm) terraform/helm/plain/render.sh terraform
 
-# Another program's STORE may be in the environment. One on the command line overrides this line.
-STORE := $(filter minio,$(STORE))
-check-store:
-	@[[ '$(STORE)' =~ ^(minio)?$$ ]] || { echo "STORE=$(STORE): want minio, or nothing for a directory" >&2; exit 2; }
-
-# Small segments, little local retention and short pauses, so that the tier and
-# compaction are seen at work after a few megabytes. The last line restores two
-# defaults that --dev changes, so that the quick start shows the state of the backup
-# and keeps the usual disk reserve.
-run: SERVER = $(if $(STORE),@exec $(SHELL) cmd/run-minio.sh ./$(BIN),./$(BIN) server --dev --data-dir ./data)
-run: check-store build ## a broker in the foreground on ./data, with a directory as its tier; STORE=minio starts MinIO as the tier, on ./data/minio
-	$(SERVER) \
-	  --set log.segment.bytes=1048576 --set log.roll.ms=10000 --set log.local.retention.bytes=4194304 \
-	  --set log.initial.task.delay.ms=1000 --set log.retention.check.interval.ms=2000 \
-	  --set remote.log.manager.task.interval.ms=1000 --set log.cleaner.backoff.ms=2000 \
-	  --set log.remote.copy.max.lag.ms=3600000 --set disk.reserved.bytes=268435456
-
-cluster: check-store build ## three brokers in the foreground on ./data/cluster; clients at localhost:9092, 9094 and 9096; SECURE=1 adds TLS, logins and ACLs, and STORE=minio adds MinIO
-	@exec $(SHELL) cmd/cluster.sh $(BIN)
-
-test: build ## the quick loop, with only Go: format, unit tests and a smoke test of the binary; TESTFLAGS=-race adds the race detector
-	$(STATIC) $(GO) run ./integration/testrun quick '-binary=$(abspath $(BIN))' $(TESTFLAGS)
-
-test-rest: tools ## the integration suites, and the unit tests that need tools; a missing tool is a failure
-	STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) run ./integration/testrun rest $(TESTFLAGS)
-
-test-all: tools ## make test, make test-rest and their nightly tests in one run, with the race detector
-	STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) run ./integration/testrun all -race $(TESTFLAGS)
-
-# The tests of table/ run the two binaries as make builds them.
-TABLE = TEST_STRANDLINE_BINARY='$(abspath $(BIN))' $(STATIC) $(GO) test -C table -count=1 -ldflags=-w
-
-test-table: tools build build-table ## the tests of the table writer; pyiceberg and DuckDB read its tables
-	STRANDLINE_REQUIRE_TOOLS=1 $(TABLE) $(TESTFLAGS) ./...
-
-tools: ## install what a Debian machine lacks: kcat, clients of Python and Node, strace, Chromium, S3 servers, Apache Kafka's tools, Prometheus, golangci-lint, deadcode
-	./integration/tools.sh
-
-test-deploy: tools tools-deploy ## the gate's tests of Terraform, the container and Kubernetes; some need root
-	$(STATIC) $(GO) run ./integration/testrun deploy $(TESTFLAGS)
-
-# Each day has 8 seeds of its own. A test with one seed takes the first.
-SEED ?= $(shell date -u +%Y%m%d00)
-SIMULATED = TestSeeds|TestLoneBroker|TestTables|TestBuckets|TestQueues|TestMirrors|TestAttach|TestMoves|TestTotalLoss|TestSeams
-RANDOMISED = TestKill|TestDiskErrors|TestPowerLoss|TestPowerLossMidway|TestCommitsSurviveKills|TestCommitsSurvivePowerLoss|TestOffsetsAreLinearizable|TestCrowdThroughKillsAndPauses|TestDamagedFilesAreMadeAgain|TestHostileGroupRequests|TestChangesWhileCompacting|TestTierOnEqualsTierOff
-SEEDED = STRANDLINE_SEED=$(SEED)-$$(($(SEED) + 7)) STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) run ./integration/testrun all
-
-# -k runs the seeds after a failure too, and -j1 keeps the parts from starving each other.
-test-nightly: tools tools-deploy ## the tests that .ci/run leaves out, and the randomised ones with today's seeds; SEED=N chooses the first; some need root
-	$(MAKE) -k -j1 -o tools -o tools-deploy nightly-tests nightly-seeds nightly-loops nightly-race
-
-nightly-tests: tools tools-deploy ## only the tests that .ci/run leaves out
-	./integration/tools.sh msk-iam
-	./integration/deploy/tools.sh engine
-	STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) run ./integration/testrun nightly
-
-nightly-seeds: tools ## only the randomised tests, with the seeds from SEED on
-	@echo "to repeat these seeds: make nightly-seeds SEED=$(SEED)"
-	$(SEEDED) '-run=^($(SIMULATED)|$(RANDOMISED))$$' ./integration/{simulation,seams,crashes,protocol,compaction,tier}
-
-# -short cuts the loops of fixed seeds in these two packages. make test-long-seeds has the others.
-nightly-loops:
-	$(STATIC) $(GO) test -count=1 -vet=off ./metadata/node ./tiering/compaction
-
-# .ci/run gives the race detector only to the other packages.
-nightly-race: tools
-	STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) run ./integration/testrun all -race '-skip=^TestOn(SeaweedFS|Versity|Garage)$$' ./{admin,cmd,schema,server,strandlinetest}/... ./tiering/objstore/drivers
-
-tools-deploy: ## install the tools of test-deploy
-	./integration/deploy/tools.sh
-
-# The full forms of what make test-all runs short, each a target of its own.
-LONG = STRANDLINE_LONG=1 $(STATIC) $(GO) test -count=1 -parallel=2 -v
-SOAK := TestFaultyStore|TestReadersWhileRetentionRuns|TestReadersBehindTheSeam
-FUZZTIME ?= 30s
-
-test-long: test-long-brokers test-long-upgrades test-long-table test-long-cluster test-long-steady test-long-bucket-seeds test-long-queue-seeds test-long-mirror-seeds test-long-attach-seeds test-long-migration test-long-transactions test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak test-long-groups test-long-clients test-long-compaction test-long-security test-long-recovery test-long-operating test-long-bucket test-long-seeds fuzz ## the full forms of what make test-all runs short; each part is a target
-
-test-long-cluster: tools ## 500 simulated clusters, the planted bugs, 50 clusters of processes (ten need root), every client through kills
-	$(LONG) -timeout 60m -tags planted -skip 'TestBuckets|TestQueues|TestMirrors|TestAttach|TestManyBrokers' ./integration/simulation
-	$(LONG) -tags planted ./tiering/compaction -seeds 300
-	$(LONG) -timeout 60m -parallel=4 -skip 'TestChaosWhileResizing|TestSteady|Upgrade|TestManyBrokers' ./integration/cluster
-	$(LONG) -timeout 30m -run 'EachBrokerIsKilled|NoCommitted' ./integration/clients ./metadata/controller
-
-test-long-brokers: ## 30 brokers, and up to 100 simulated ones, form, lose a zone, rebalance and upgrade; prints what each step costs
-	$(LONG) -timeout 90m -p 1 -run TestManyBrokers ./integration/cluster ./integration/simulation
-
-test-long-steady: ## no leader moves through pauses, slow syncs beside compaction (needs strace), and ten minutes of full load
-	$(LONG) -timeout 30m -run TestSteady ./integration/cluster
-
-test-long-upgrades: tools ## upgrades from the release of each format level, and samples that those releases write anew
-	$(LONG) -timeout 30m -run Upgrade ./integration/cluster
-	$(LONG) -timeout 30m ./integration/samples
-
-test-long-table: build build-table ## tables through 100 kills on a directory and on MinIO, 1,000 commits, Iceberg's own REST server, Spark, and 100,000 Avro verdicts against Java's
-	STRANDLINE_LONG=1 $(TABLE) -timeout 30m ./columns
-	./integration/tools.sh iceberg-rest spark
-	STRANDLINE_LONG=1 $(TABLE) -timeout 60m -v -run 'ExactlyOnce|InOrder|RESTServer|Filters|Spark' ./integration
-	$(LONG) -timeout 30m -run 'AvroVerdicts|SmallInputs|LargeOrdinary' ./integration/clients ./schema/format
-
-test-long-bucket-seeds: ## 200 simulated clusters with bucket topics
-	$(LONG) -timeout 60m -run TestBuckets ./integration/simulation
-
-test-long-queue-seeds: ## 200 simulated clusters with share groups
-	$(LONG) -timeout 60m -run TestQueues ./integration/simulation
-
-test-long-mirror-seeds: ## 200 simulated pairs of clusters with a mirror
-	$(LONG) -timeout 60m -run TestMirrors ./integration/simulation
-
-test-long-attach-seeds: ## 200 simulated clusters that follow another's store through its recovery
-	$(LONG) -timeout 60m -run TestAttach ./integration/simulation
-
-test-long-migration: tools ## moving in from Kafka 4.4 and 2.8, with MirrorMaker 2, and with a Streams application's state
-	$(LONG) -timeout 30m -skip BucketTopic ./integration/migration
-	$(LONG) -run TestStreamsMoves ./integration/streams
-
-test-long-transactions: tools ## exactly once through 200 kills; seven client libraries, Streams and Connect through failovers
-	$(LONG) -timeout 60m ./integration/transactions ./broker/txncoord
-	$(LONG) -timeout 30m -run 'ExactlyOnce|Tool' ./integration/streams
-
-test-long-kill: ## kill -9 at named steps and at random, under load
-	$(LONG) -timeout 60m -skip 'Power|TestDiskErrors' ./integration/crashes
-	$(LONG) -timeout 30m -run 'TestHostile|TestCompressedBatches' ./integration/protocol ./integration/process
-
-test-long-power: ## power losses at random and directed points, on the disk in memory
-	$(LONG) -timeout 60m -run Power ./integration/crashes ./broker/storage/locallog
-
-test-long-tier: ## 2 GiB through MinIO and back, a 1 GiB segment, the store's failures
-	$(LONG) -timeout 60m ./integration/tier -skip 'TestTierOnEqualsTierOff|$(SOAK)'
-	$(LONG) -timeout 30m ./tiering/objstore/drivers
-	$(LONG) -run MirrorBacklog ./integration/disks
-
-test-long-metamorphic: ## one workload with the tier on and off, many seeds
-	$(LONG) -timeout 60m -run TestTierOnEqualsTierOff ./integration/tier
-
-test-long-soak: ## minutes of load on the cases of the tier
-	$(LONG) -timeout 120m -run '$(SOAK)' ./integration/tier
-
-test-long-groups: ## every client's group with the server killed ten times, and minutes of groups over a log that is compacted
-	$(LONG) -timeout 60m -run 'TestGroups$$|TestGroupsSurviveCompaction' ./integration/clients ./integration/protocol
-
-test-long-clients: tools ## the other tests of clients and those of configuration keys, on the disk instead of in memory
-	$(LONG) -timeout 60m -skip 'TestGroups$$|EachBrokerIsKilled|CompactedLogs|BucketTopic' ./integration/clients ./integration/configs
-
-test-long-compaction: ## 500 seeds against a map, 5 million keys, 50 kills, a tiered table of four disks (needs root), every client from every offset
-	$(LONG) -timeout 60m ./broker/storage/cleaner ./integration/compaction
-	$(LONG) -timeout 30m -run 'CompactedLogs|EmptiedObjects' ./integration/clients
-
-test-long-security: tools ## secured brokers beside Apache Kafka, with its tools, and with Streams and Connect
-	$(LONG) -timeout 60m ./integration/security
-
-test-long-recovery: tools ## total loss of a secured cluster with 2,000 objects and of one under load, a store of 100,000 objects, and 200 seeds of the seams
-	$(LONG) -timeout 60m ./integration/recovery
-	$(LONG) -timeout 60m ./integration/seams
-
-test-long-operating: tools ## adding, rebalancing and draining brokers under load and through kills, many seeds
-	$(LONG) -timeout 30m ./integration/operating
-	$(LONG) -timeout 30m -run TestChaosWhileResizing ./integration/cluster
-
-test-long-bucket: tools ## bucket topics through kills: seven client libraries, Streams exactly once and MirrorMaker 2, with and without a zone
-	$(LONG) -timeout 30m -p 1 -run BucketTopic ./integration/clients ./integration/streams ./integration/migration
-
-test-long-seeds: ## the seeded unit tests with all their seeds under the race detector; a fault at every call of the tier; 120 runs of disk errors
-	$(GO) test -count=1 -race -timeout 60m ./broker/... ./internal/... ./metadata/... ./schema/... ./tiering/...
-	$(LONG) -timeout 60m -run 'TestEveryCallMayFail|TestDiskErrors' ./tiering/sweep ./integration/crashes
-
-test-long-terraform: tools ## the AWS examples with the real provider against moto, from apply to destroy; needs root
-	./integration/deploy/tools.sh terraform aws-cli aws-provider moto
-	$(LONG) -timeout 60m -parallel=3 -tags deploy,moto -run TestAWS ./integration/deploy
-
-test-long-scale: ## 5,000 partitions on one broker and on three, 100,000 groups and 100,000 remote segments; up to half an hour
-	$(LONG) -timeout 60m ./integration/scale
-	$(LONG) -timeout 60m -v ./integration/age
-
-test-long-release: tools-deploy ## make release for all four targets, and an upgrade between the packages of two releases
-	$(LONG) -timeout 60m -tags deploy -run TestRelease ./integration/deploy
-
-test-long-helm: tools ## the Helm chart with Helm 4 and Helm 3, also secured and in place of the plain manifests; needs root
-	./integration/deploy/tools.sh kubernetes helm helm3
-	$(LONG) -timeout 30m -tags deploy -run 'TestHelm|TestChart' ./integration/deploy
-	TEST_HELM=helm3 $(LONG) -timeout 30m -tags deploy -run 'TestHelm|TestChart' ./integration/deploy
-
-fuzz: ## every fuzz target for FUZZTIME, one after the other
-	@grep -rlE '^func Fuzz' --include='*_test.go' admin broker internal cmd metadata schema server tiering | xargs -n1 dirname | sort -u | while read -r dir; do \
-	  for target in $$(grep -hoE '^func Fuzz[A-Za-z0-9_]+' $$dir/*_test.go | cut -c6-); do \
-	    echo "$$dir $$target"; \
-	    $(GO) test -run '^$$' -fuzz "^$$target$$" -fuzztime $(FUZZTIME) ./$$dir || exit 1; \
-	  done; done
-
-# Where `make tools` has not installed a linter, go run builds it.
-TOOLBIN = $(or $(shell $(GO) env GOBIN),$(firstword $(subst :, ,$(shell $(GO) env GOPATH)))/bin)
-LINT_VERSION = $(shell sed -n 's/^lint_version=//p' integration/tools.sh)
-GOLANGCI = $(or $(shell PATH="$(TOOLBIN):$$PATH"; command -v golangci-lint),$(GO) run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v$(LINT_VERSION))
-# The linter's cache holds paths. Shared between checkouts, it misses the nolint comments of one that is gone.
-# The linter spends much of its time collecting garbage, unless it may use more memory.
-LINT = GOGC=400 GOMEMLIMIT=6GiB $(STATIC) GOLANGCI_LINT_CACHE='$(CURDIR)/bin/lint-cache' $(GOLANGCI) run
-DEADCODE_VERSION = $(shell sed -n 's/^deadcode_version=//p' integration/tools.sh)
-DEADCODE = $(or $(shell PATH="$(TOOLBIN):$$PATH"; command -v deadcode),$(GO) run golang.org/x/tools/cmd/deadcode@$(DEADCODE_VERSION))
-KEPT := integration/archrules/kept.txt
-
-# deadcode exits with 0 whatever it finds, so awk fails for a name that KEPT lacks.
-deadcode: ## fail for a function that the binary cannot reach
-	set -o pipefail; $(STATIC) $(DEADCODE) -tags steps -filter '^strandline/' \
-	  -f '{{range .Funcs}}{{printf "%s.%s %s\n" $$.Path .Name .Position}}{{end}}' ./cmd/strandline | \
-	  awk 'NR == FNR { kept["strandline/" $$1]; next } NF && !($$1 in kept) { print $$2 ": the product never calls " $$1; dead = 1 } END { exit dead }' $(KEPT) -
-
-# With other tags the linter analyses all imports again, so one pass has the tags together. It
-# leaves out planted, which would compile most packages again. The last passes are small.
-# They take the files that these tags or Linux leave out.
-LINT_TAGS := --build-tags steps,deploy,moto
-lint: deadcode ## deadcode, and golangci-lint on all code, also that behind build tags or for other systems
-	$(LINT) $(LINT_TAGS) ./...
-	cd table && $(LINT) ./...
-	$(LINT) $(LINT_TAGS) --disable unused,revive server/serve/steps_off.go
-	$(LINT) --build-tags planted ./internal/planted
-	GOOS=darwin $(LINT) --tests=false --disable unused ./broker/wire ./internal/background ./internal/disk ./internal/planted
-
-bench: ## Go benchmarks of the hot path
-	$(GO) test -run '^$$' -bench . -benchmem ./broker/... ./internal/... ./metadata/... ./schema/... ./tiering/...
-
-bench-kafka: ## the README's comparison with a warm Apache Kafka; 20 minutes; needs make tools and 20 GB of disk; LOAD=Fetch,CatchUp runs only those
-	STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) test -v ./integration/cost -run '^$$' -bench '^BenchmarkKafka$$' -benchtime 1x -timeout 45m $(TESTFLAGS) -kafka.load='$(LOAD)'
-
-bench-tier: ## the tier with a store as far away as S3, beside plain requests; LOAD=OneReader runs one load
-	$(STATIC) $(GO) test ./integration/cost -run '^$$' -bench '^BenchmarkTier$$/$(LOAD)' -benchtime 1x -timeout 30m $(TESTFLAGS)
-
-bench-idle: ## CPU, memory and store requests of 6,000 idle partitions, and busy ones, beside an earlier build; five minutes
-	$(STATIC) $(GO) test ./integration/cost -run '^$$' -bench '^BenchmarkIdle$$/$(LOAD)' -benchtime 1x -timeout 20m $(TESTFLAGS)
-
-bench-partitions: ## CPU seconds of a failover, a start and a drain with 5,000 and 50,000 partitions, and their ratios
-	$(STATIC) $(GO) test -v ./integration/scale -run '^$$' -bench '^BenchmarkGrowth$$/$(LOAD)' -benchtime 1x -timeout 60m $(TESTFLAGS)
-
-bench-age: ## CPU, memory and store requests of the tier's operations after 3,000 and 30,000 hourly uploads; HOURS=300 is quicker
-	$(STATIC) $(GO) test -v ./integration/age -run '^$$' -bench '^BenchmarkAge$$' -benchtime 1x -timeout 30m $(TESTFLAGS) $(if $(HOURS),-hours $(HOURS))
-
-bench-mirror: ## a mirror of 2 GB from Kafka (LOAD=Copy), and 10,000 idle mirror partitions (LOAD=Idle)
-	$(STATIC) $(GO) test ./integration/cost -run '^$$' -bench '^BenchmarkMirror$$/$(LOAD)' -benchtime 1x -timeout 20m $(TESTFLAGS)
-
-bench-bucket: ## a bucket topic beside an ordinary one, in three zones with a distant store, also with real clients; seven minutes
-	$(STATIC) $(GO) test ./integration/cost -run '^$$' -bench '^BenchmarkBucket' -benchtime 1x -timeout 20m $(TESTFLAGS)
-
-bench-table: build build-table ## MB of JSON per CPU-second from a topic to its table, and the peak memory
-	$(TABLE) -run '^$$' -bench . -benchtime 1x -timeout 30m $(TESTFLAGS) ./integration
-
-docs: build build-table ## write the generated reference pages
-	./$(BIN) docs apis > docs/apis.md
-	./$(BIN) docs config > docs/configuration.md
-	./$(BIN) docs metrics > docs/metrics.md
-	{ ./$(BIN) docs commands && ./$(BIN)-table docs; } > docs/commands.md
-
-clean: ## remove what was built; never ./data
-	rm -rf bin dist coverage.out
+# A copy of the source without integration/ still builds.
+-include integration/long.mk integration/bench.mk

@@ -32,7 +32,7 @@ func TestPagesNameTestsThatExist(t *testing.T) {
 			}
 		}
 	}
-	for _, glob := range []string{"Makefile", "*.md", "docs/*.md", "docs/*/*.md"} {
+	for _, glob := range []string{"Makefile", "integration/*.mk", "*.md", "docs/*.md", "docs/*/*.md"} {
 		pages, err := filepath.Glob(filepath.Join("../..", glob))
 		require.NoError(t, err)
 		require.NotEmpty(t, pages, glob)

@@ -1,0 +1,32 @@
+# The Makefile includes this file, and defines its variables.
+
+##@ Benchmarks
+
+.PHONY: bench bench-kafka bench-tier bench-idle bench-partitions bench-age bench-mirror bench-bucket bench-table
+
+bench: ## Go benchmarks of the hot path
+	$(GO) test -run '^$$' -bench . -benchmem ./broker/... ./internal/... ./metadata/... ./schema/... ./tiering/...
+
+bench-kafka: ## the README's comparison with a warm Apache Kafka; 20 minutes; needs make tools and 20 GB of disk; LOAD=Fetch,CatchUp runs only those
+	STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) test -v ./integration/cost -run '^$$' -bench '^BenchmarkKafka$$' -benchtime 1x -timeout 45m $(TESTFLAGS) -kafka.load='$(LOAD)'
+
+bench-tier: ## the tier with a store as far away as S3, beside plain requests; LOAD=OneReader runs one load
+	$(STATIC) $(GO) test ./integration/cost -run '^$$' -bench '^BenchmarkTier$$/$(LOAD)' -benchtime 1x -timeout 30m $(TESTFLAGS)
+
+bench-idle: ## CPU, memory and store requests of 6,000 idle partitions, and busy ones, beside an earlier build; five minutes
+	$(STATIC) $(GO) test ./integration/cost -run '^$$' -bench '^BenchmarkIdle$$/$(LOAD)' -benchtime 1x -timeout 20m $(TESTFLAGS)
+
+bench-partitions: ## CPU seconds of a failover, a start and a drain with 5,000 and 50,000 partitions, and their ratios
+	$(STATIC) $(GO) test -v ./integration/scale -run '^$$' -bench '^BenchmarkGrowth$$/$(LOAD)' -benchtime 1x -timeout 60m $(TESTFLAGS)
+
+bench-age: ## CPU, memory and store requests of the tier's operations after 3,000 and 30,000 hourly uploads; HOURS=300 is quicker
+	$(STATIC) $(GO) test -v ./integration/age -run '^$$' -bench '^BenchmarkAge$$' -benchtime 1x -timeout 30m $(TESTFLAGS) $(if $(HOURS),-hours $(HOURS))
+
+bench-mirror: ## a mirror of 2 GB from Kafka (LOAD=Copy), and 10,000 idle mirror partitions (LOAD=Idle)
+	$(STATIC) $(GO) test ./integration/cost -run '^$$' -bench '^BenchmarkMirror$$/$(LOAD)' -benchtime 1x -timeout 20m $(TESTFLAGS)
+
+bench-bucket: ## a bucket topic beside an ordinary one, in three zones with a distant store, also with real clients; seven minutes
+	$(STATIC) $(GO) test ./integration/cost -run '^$$' -bench '^BenchmarkBucket' -benchtime 1x -timeout 20m $(TESTFLAGS)
+
+bench-table: build build-table ## MB of JSON per CPU-second from a topic to its table, and the peak memory
+	$(TABLE) -run '^$$' -bench . -benchtime 1x -timeout 30m $(TESTFLAGS) ./integration
