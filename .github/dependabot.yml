@@ -1,0 +1,17 @@
+version: 2
+updates:
+  # table/ requires the root module, so one pull request updates both.
+  - package-ecosystem: gomod
+    directories: [/, /table]
+    schedule:
+      interval: weekly
+    groups:
+      modules:
+        patterns: ["*"]
+  - package-ecosystem: github-actions
+    directory: /
+    schedule:
+      interval: weekly
+    groups:
+      actions:
+        patterns: ["*"]
