@@ -119,13 +119,14 @@ clean: ## remove what was built; never ./data
 
 DEADCODE_VERSION = $(shell sed -n 's/^deadcode_version=//p' integration/tools.sh)
 DEADCODE = $(or $(shell PATH="$(TOOLBIN):$$PATH"; command -v deadcode),$(GO) run golang.org/x/tools/cmd/deadcode@$(DEADCODE_VERSION))
+MODULE_PATH = $(shell GOWORK=off $(GO) list -m)
 KEPT := integration/archrules/kept.txt
 
 # deadcode exits with 0 whatever it finds, so awk fails for a name that KEPT lacks.
 deadcode: ## fail for a function that the binary cannot reach
-	set -o pipefail; $(STATIC) $(DEADCODE) -tags steps -filter '^strandline/' \
+	set -o pipefail; $(STATIC) $(DEADCODE) -tags steps -filter '^$(MODULE_PATH)/' \
 	  -f '{{range .Funcs}}{{printf "%s.%s %s\n" $$.Path .Name .Position}}{{end}}' ./cmd/strandline | \
-	  awk 'NR == FNR { kept["strandline/" $$1]; next } NF && !($$1 in kept) { print $$2 ": the product never calls " $$1; dead = 1 } END { exit dead }' $(KEPT) -
+	  awk 'NR == FNR { kept["$(MODULE_PATH)/" $$1]; next } NF && !($$1 in kept) { print $$2 ": the product never calls " $$1; dead = 1 } END { exit dead }' $(KEPT) -
 
 test-all: tools ## make test, make test-rest and their nightly tests in one run, with the race detector
 	STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) run ./integration/testrun all -race $(TESTFLAGS)
@@ -165,7 +166,10 @@ tools-deploy: ## install the tools of test-deploy
 
 ##@ Releases
 
-.PHONY: check-release release dependencies image chart push-chart manifests
+.PHONY: set-module check-release release dependencies image chart push-chart manifests
+
+set-module: ## give the Go modules their public path, as in MODULE=github.com/acme/strandline
+	@GO='$(GO)' integration/set-module.sh "$$MODULE"
 
 # A release has the version of its tag. Between tags, the commit's time makes each
 # package an upgrade of the ones before it.

@@ -12,9 +12,11 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"strandline/integration/kit/gomodule"
 )
 
-const module = "strandline/"
+var module = gomodule.Prefix
 
 // universal lists the stateless packages that every package may import.
 var universal = []string{"metadata/access", "internal/backoff", "internal/chans", "internal/cluster", "internal/finding", "metadata/config", "internal/jaas", "internal/planted", "internal/textfile"}

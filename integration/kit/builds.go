@@ -47,7 +47,7 @@ func EarlierBuild(t testing.TB, commit string) (binary string, ok bool) {
 	args := []string{"build", "-trimpath", "-buildvcs=false", "-ldflags=-w -X main.version=" + commit, "-o", "strandline"}
 	if _, benchmark := t.(*testing.B); !benchmark && !Long() {
 		// A short form measures no speed, and our packages compile a third faster unoptimised.
-		args = append(args, "-gcflags=strandline/...=-N -l -dwarf=false")
+		args = append(args, "-gcflags=./...=-N -l -dwarf=false")
 	}
 	run(dir, "go", append(args, "./cmd/strandline")...)
 	return filepath.Join(dir, "strandline"), true

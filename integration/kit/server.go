@@ -17,6 +17,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"strandline/integration/kit/gomodule"
 )
 
 var build struct {
@@ -38,7 +40,7 @@ func Binary(t testing.TB) string {
 		if build.err != nil {
 			return
 		}
-		cmd := exec.Command("go", "build", "-tags", "steps", "-ldflags=-w", "-o", filepath.Join(build.dir, "strandline"), "strandline/cmd/strandline")
+		cmd := exec.Command("go", "build", "-tags", "steps", "-ldflags=-w", "-o", filepath.Join(build.dir, "strandline"), gomodule.Prefix+"cmd/strandline")
 		if out, err := cmd.CombinedOutput(); err != nil {
 			build.err = fmt.Errorf("go build: %w\n%s", err, out)
 		}

@@ -24,6 +24,8 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
+
+	"strandline/integration/kit/gomodule"
 )
 
 const usage = `make test|test-rest|test-deploy|test-all [TESTFLAGS="[-FLAG=VALUE...] [PACKAGE...]"]
@@ -37,7 +39,7 @@ package, -run or -skip, the choice is among all tests, not only the target's:
   make test TESTFLAGS="'-run=TestWalk|TestTopics' ./integration/protocol"
   make test-deploy TESTFLAGS=-run=TestHelm`
 
-const module = "strandline/"
+var module = gomodule.Prefix
 
 func main() {
 	r, err := parse(os.Args[1:])

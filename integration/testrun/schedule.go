@@ -78,7 +78,7 @@ type job struct {
 }
 
 func (r run) buildServer(binary string) bool {
-	cmd := exec.Command("go", "build", "-tags", "steps", "-ldflags=-w", "-o", binary, "strandline/cmd/strandline")
+	cmd := exec.Command("go", "build", "-tags", "steps", "-ldflags=-w", "-o", binary, module+"cmd/strandline")
 	cmd.Stdout = os.Stdout
 	cmd.Stderr = os.Stdout
 	err := cmd.Run()

@@ -40,7 +40,7 @@ func TestOnlyTheSkipOfALongFormIsAllowed(t *testing.T) {
 	require.True(t, ok, out.String())
 	require.Positive(t, cpu)
 	require.Equal(t, [2]int{0, 2}, [2]int{results.passed, results.skipped}, out.String())
-	require.Equal(t, []string{"strandline/integration/testrun/testdata/skips TestOther"}, results.forbiddenSkips)
+	require.Equal(t, []string{module + "integration/testrun/testdata/skips TestOther"}, results.forbiddenSkips)
 }
 
 func TestALongWaitIsReported(t *testing.T) {
@@ -51,12 +51,12 @@ func TestALongWaitIsReported(t *testing.T) {
 		stop := results.reportWaits()
 		time.Sleep(silenceMax + time.Second)
 		results.take(event{Action: "run", Package: module + "a", Test: "TestA"})
-		results.take(event{Action: "output", Package: module + "b", Output: "ok  \tstrandline/b\t(cached)\n"})
+		results.take(event{Action: "output", Package: module + "b", Output: "ok  \t" + module + "b\t(cached)\n"})
 		results.take(event{Action: "pass", Package: module + "b"})
 		time.Sleep(silenceMax + time.Second)
 		stop()
 		require.Equal(t, `...   0 of 2 packages after 10 s; compiling
-pass  strandline/b cached (1 of 2)
+pass  `+module+`b cached (1 of 2)
 ...   1 of 2 packages after 21 s; running a
 `, out.String())
 	})

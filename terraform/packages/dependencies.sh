@@ -15,7 +15,8 @@ ISC permission to use, copy, modify, and(/or)? distribute this software for any
 MIT permission is hereby granted, free of charge
 MPL-2.0 mozilla public license,? version 2\.0'
 
-format='{{with .Module}}{{if not (eq .Path "strandline" "strandline/table")}}{{.Path}} {{.Version}} {{.Dir}}{{end}}{{end}}'
+own=$("$go" list -m)
+format='{{with .Module}}{{if not (eq .Path "'$own'" "'$own'/table")}}{{.Path}} {{.Version}} {{.Dir}}{{end}}{{end}}'
 modules=$(for target; do
   for program in cmd/strandline table; do
     GOOS=${target%_*} GOARCH=${target#*_} "$go" list -C "$program" -deps -f "$format" . || exit

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"strandline/integration/kit/chaos"
+	"strandline/integration/kit/gomodule"
 	"strandline/internal/disk/disktest"
 )
 
@@ -52,7 +53,7 @@ func (s *stall) covers(op disktest.Op) bool {
 	if isRaftWAL, _ := path.Match(metadataDir+"/raft/*.log", op.Name); isRaftWAL {
 		return syncs || op.Kind == disktest.OpWriteAt
 	}
-	return !calledFrom("strandline/metadata/store.")
+	return !calledFrom(gomodule.Prefix + "metadata/store.")
 }
 
 // calledFrom reports whether one of the nearest callers has a name with the prefix.
