@@ -142,7 +142,7 @@ type inboundProduce struct {
 	batches  []forward.Batch
 }
 
-// topicOfBatch returns the topic of a forwarded batch, or an error code if the forwarding broker has left the ISR (B11). Such a write
+// topicOfBatch returns the topic of a forwarded batch, or an error code if the forwarding broker has left the ISR (forward B11). Such a write
 // may be so delayed that the client has already retried it and sent newer batches.
 func (in *inboundProduce) topicOfBatch(img *image.Image, batch int) (*image.Topic, int16) {
 	if t, p, ok := img.Partition(in.batches[batch].TP); ok && slices.Contains(p.ISR, in.receiver) {

@@ -28,7 +28,7 @@ type MirrorTarget struct {
 }
 
 // Copy decides whether p is to be written. A copy replaces only an earlier copy. So a rewind at the source is followed, and a
-// group that has moved to this cluster is never rewound (M7 in package broker/mirror).
+// group that has moved to this cluster is never rewound (mirror M7).
 func (t MirrorTarget) Copy(now time.Time, cfg OffsetConfig, p CommitPartition) (outcome MirrorOutcome, write bool) {
 	o := t.Stored
 	exists := o != nil && o.MatchesTopic(p.TopicID)

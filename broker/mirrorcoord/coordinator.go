@@ -50,7 +50,7 @@ type Config struct {
 	States func(mirror string) []mirror.PartitionState
 	// Writable reports whether this broker leads a partition as that of an ordinary topic.
 	Writable func(cluster.TopicPartition) bool
-	// CopyOffsets stores a group's mirrored offsets at its group coordinator (M7).
+	// CopyOffsets stores a group's mirrored offsets at its group coordinator (mirror M7).
 	CopyOffsets func(ctx context.Context, group string, offsets []groupcoord.MirroredOffset) ([]group.MirrorOutcome, error)
 	// ShareStarts reads the start offsets that a share group has in this cluster.
 	ShareStarts func(ctx context.Context, group string) (groupcoord.ShareStarts, error)

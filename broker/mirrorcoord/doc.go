@@ -1,5 +1,5 @@
 // Package mirrorcoord copies everything of a mirror but its records: topics, configs, group offsets, ACLs and schemas.
-// It also carries out the mirror commands. broker/mirror has the rules, and the invariants M1 to M10.
+// It also carries out the mirror commands. broker/mirror has the rules and the invariants.
 //
 // The active broker with the lowest id is the mirror coordinator. It works in rounds, and each round compares the source
 // with this cluster afresh, so another broker can take over at any moment. Only the findings of the last round are kept,

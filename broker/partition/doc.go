@@ -70,12 +70,12 @@
 //     stays whole until the tier has every offset at which it may lack a tombstone.
 //   - P16 A segment that starts in the remotely compacted range (RemoteLog.Floor) is sealed, and is removed as soon as
 //     P4 allows it.
-//   - P17 (B6) A forwarded transactional batch is not appended after a marker of its producer
+//   - P17 (forward B6) A forwarded transactional batch is not appended after a marker of its producer
 //     that the receiver's log lacked when the batch arrived there.
 //   - P18 In a bucket topic, the first batch of a producer is not overtaken by a later one.
 //   - P19 Only a MirrorWriter appends to the leader of a mirror topic.
 //   - P20 The leader of any other topic ends all open mirrored transactions before it serves.
-//   - P21 (A3, A4) A replica of a followed or frozen topic writes nothing to its log. It takes its start and
+//   - P21 (attach A3, A4) A replica of a followed or frozen topic writes nothing to its log. It takes its start and
 //     end from the catalog, and a follower serves only up to its leader's high watermark.
 //   - P22 A write waits for a sync only for the topic's flush settings, P13, an election, a truncation, the end of
 //     a move between log directories, a lack of descriptors, or a disk that is several segments behind.

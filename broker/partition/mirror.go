@@ -21,8 +21,7 @@ const (
 	mirroredOffsetMax = 1 << 62
 )
 
-// MirrorWriter appends the batches of another cluster, the source, to a partition of a mirror topic. Its labels M1 to M10 are
-// those of broker/mirror.
+// MirrorWriter appends the batches of another cluster, the source, to a partition of a mirror topic.
 //
 // A writer is valid for one unbroken leadership. After an election or the topic's promotion, its methods fail with
 // ErrNotLeader. They may be called from several goroutines at once.
@@ -82,7 +81,7 @@ func (w *MirrorWriter) Ready() error {
 
 var errNearReserve = errors.New("free disk space is close to disk.reserved.bytes")
 
-// Append appends the batches of a source's fetch response at their own offsets (M1), and returns their size. It changes records
+// Append appends the batches of a source's fetch response at their own offsets (mirror M1), and returns their size. It changes records
 // in place and does not retain it. It skips batches below the log end offset, and an incomplete last batch. If a batch is
 // invalid, Append stores those before it and returns that batch's error.
 func (w *MirrorWriter) Append(records []byte) (bytes int, err error) {
@@ -117,7 +116,7 @@ func (w *MirrorWriter) Append(records []byte) (bytes int, err error) {
 	return len(records), invalid
 }
 
-// prepareMirrored returns the leading valid batches, with their producer ids marked as mirrored (M3), and the error of the
+// prepareMirrored returns the leading valid batches, with their producer ids marked as mirrored (mirror M3), and the error of the
 // first invalid batch.
 func (p *Partition) prepareMirrored(records []byte) ([]byte, error) {
 	for rest, next := records, cluster.Offset(0); ; {
@@ -178,7 +177,7 @@ func (w *MirrorWriter) promisedLogStart() cluster.Offset {
 	return max(w.restartAt, w.p.catalogLogStartOffset())
 }
 
-// FollowLogStart durably raises the log start offset to the source's, but at most to the high watermark (M6). If sourceStart is
+// FollowLogStart durably raises the log start offset to the source's, but at most to the high watermark (mirror M6). If sourceStart is
 // past the log's end, it instead empties the log, restarts it there, and returns how many offsets were never copied. It may wait
 // for the disk or the controller.
 func (w *MirrorWriter) FollowLogStart(ctx context.Context, sourceStart cluster.Offset) (skipped int64, err error) {

@@ -203,7 +203,7 @@ type Leadership struct {
 	// MinISR is the minimum ISR size that the controller uses to maintain the ELR. If 0, the topic's setting applies.
 	MinISR int
 	// Bucket is true if the topic had write.path=bucket at the time. The leader epoch of such a topic can increase without a
-	// change of leader (B8).
+	// change of leader (forward B8).
 	Bucket bool
 	// Mirror is true while the topic is a read-only copy of another cluster's. A change counts as an election, also within
 	// one leader epoch.

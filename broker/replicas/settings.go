@@ -21,10 +21,10 @@ func (l liveSettings) topic(img *image.Image, t *image.Topic) config.Topic {
 	layers := l.layers(img)
 	layers.Topic, layers.TieredByDefault = t.Configs, t.TieredByDefault
 	s := config.EffectiveTopic(layers)
-	if t.IsMirror() { // its log start follows the source's (M6)
+	if t.IsMirror() { // its log start follows the source's (mirror M6)
 		s.RetentionTime, s.RetentionBytes = config.Forever, config.Unlimited
 	}
-	if t.IsAttached() { // only the source deletes and compacts, and nothing is uploaded (A2)
+	if t.IsAttached() { // only the source deletes and compacts, and nothing is uploaded (attach A2)
 		s.RetentionTime, s.RetentionBytes = config.Forever, config.Unlimited
 		s.LocalRetentionTime, s.LocalRetentionBytes = config.Forever, config.Unlimited
 		s.BuiltinLocalRetention = false

@@ -12,7 +12,7 @@ import (
 // smallSegmentsPerStep is how many segments are checked in the object store before they are removed together.
 const smallSegmentsPerStep = 256
 
-// runSmallSegments applies the limit on small segments (R8 in broker/storage/cleaner), until ctx ends. It has a
+// runSmallSegments applies the limit on small segments (cleaner R8), until ctx ends. It has a
 // goroutine of its own, because each removal costs a request to the store. A backlog of years takes hours, and the
 // limits of age and size must not wait for it.
 func (t *Retention) runSmallSegments(ctx context.Context) {

@@ -22,7 +22,7 @@
 // wait for those.
 //
 // The follower of a bucket topic permits references with a tagged field. A leader may then
-// answer with the headers of batches and their places in bundles (B7 in broker/bucket/forward).
+// answer with the headers of batches and their places in bundles (forward B7).
 //
 // # Goroutines
 //

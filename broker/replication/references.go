@@ -53,7 +53,7 @@ func (p *follower) acceptsBundleReferences() bool {
 	return p.position.Bucket && !p.wantsBytes && p.fetcher.m.cfg.Bundles.Readable()
 }
 
-// resolveReferences downloads the batches that a response refers to from their bundles. It runs outside the fetch loop (B9).
+// resolveReferences downloads the batches that a response refers to from their bundles. It runs outside the fetch loop (forward B9).
 // Batches that cannot be downloaded in time are requested from the leader in the next fetch.
 func (p *follower) resolveReferences(a *partitionResponse) {
 	m := p.fetcher.m

@@ -87,7 +87,7 @@ func TestAHangingStoreDelaysNoOtherPartitionAndShrinksNoISR(t *testing.T) {
 		pass(backgroundJobWait)
 		ordinary.write(10)
 		require.True(w, ordinary.committed())
-		require.False(w, leader.committed(), "B7")
+		require.False(w, leader.committed(), "forward B7")
 		pass(w.two.cfg.LagMax / 3)
 		w.same(leader, follower)
 	})

@@ -130,7 +130,7 @@ func TestAFollowerFetchesWhileItPersistsTheLogStart(t *testing.T) {
 
 		checkpoint <- partition.ErrDiskFull
 		pass(2 * time.Second)
-		require.Empty(w, deleted, "the offset is not durable on the follower (P9)")
+		require.Empty(w, deleted, "the offset is not durable on the follower (partition P9)")
 		require.Zero(w, follower.LogStartOffset())
 
 		checkpoint <- nil // the follower tries again, although the leader is idle

@@ -87,7 +87,7 @@ func TestTopicsArePromotedOneByOne(t *testing.T) {
 	here.refuses("mirror promote old --topic taken", `has no topic "taken"`)
 	p := here.promotion(1, "promote old --execute")
 	require.True(t, p.Final && has(p.Obstacles, mirror.CodeNameTaken) && has(p.Obstacles, "group-is-behind"), "%+v", p)
-	require.EqualValues(t, 1, here.committed("ahead", "second").At, "M7")
+	require.EqualValues(t, 1, here.committed("ahead", "second").At, "mirror M7")
 
 	here.run("mirror promote old --topic first --execute --timeout 1m")
 	source.Write("first", 0, "not copied")

@@ -176,7 +176,7 @@ func TestAnAttachedClusterRefusesEveryWrite(t *testing.T) {
 	require.NotContains(t, node.Log(), "level=ERROR")
 	require.Equal(t, untouched, stateOf(t, dir))
 
-	// Neither side starts with the other's settings (A7).
+	// Neither side starts with the other's settings (attach A7).
 	node.Set("remote.store.url", store["remote.store.url"])
 	refusesToStart(t, node, serve.ExitConfig, "are both set")
 	node.Set("remote.attach.url", "-")

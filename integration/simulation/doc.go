@@ -81,11 +81,11 @@
 // none. Further scenarios cut a receiver from its leader, end it with open bundles, and
 // make bundles slow, unwritable, unreadable, damaged or deleted.
 //
-//   - The pipelined batches of one connection stay in order without idempotence (B4).
+//   - The pipelined batches of one connection stay in order without idempotence (forward B4).
 //   - An idempotent producer's batches, also its very first, are written once and in order
 //     when it sends later ones to another receiver.
 //   - A batch that is in its bundle while a transaction of the first protocol ends does not
-//     join the next transaction (B6).
+//     join the next transaction (forward B6).
 //   - While the store of a whole cluster fails, each partition acknowledges acks=all, and
 //     no ISR changes.
 //   - After healing, the metrics show new bundles and references, and the replicas of
@@ -129,12 +129,12 @@
 // clusters. The source then loses all machines, is recovered, and goes on. Every fourth seed
 // attaches one topic as of a time. The rules compare with what the store's manifests listed.
 //
-//   - The attached cluster sends no write and no deletion to the store (A1).
-//   - Each of its lists of objects is one manifest's, and its offsets never fall (A3).
-//   - No client writes or deletes a record, and the replicas' files stay empty (A4).
+//   - The attached cluster sends no write and no deletion to the store (attach A1).
+//   - Each of its lists of objects is one manifest's, and its offsets never fall (attach A3).
+//   - No client writes or deletes a record, and the replicas' files stay empty (attach A4).
 //   - A fetch lacks a record only if a rewrite has removed it, and shows no aborted record as
-//     committed. Only the source's log start resets a consumer (A6).
-//   - A frozen topic has what was uploaded by its time, and never changes (A6).
+//     committed. Only the source's log start resets a consumer (attach A6).
+//   - A frozen topic has what was uploaded by its time, and never changes (attach A6).
 //   - After healing, each replica of a followed topic serves the newest manifest.
 //
 // # Rebalances and drains

@@ -28,7 +28,7 @@ const (
 )
 
 // TestNoWriteWaitsForHousekeeping holds every sync of three brokers, while each topic gets writes with acks=all
-// (P22 in broker/partition). In each topic, another task removes the first records meanwhile.
+// (partition P22). In each topic, another task removes the first records meanwhile.
 func TestNoWriteWaitsForHousekeeping(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := start(t, "broker.session.timeout.ms=60000")
@@ -79,7 +79,7 @@ func TestNoWriteWaitsForHousekeeping(t *testing.T) {
 			entry := fmt.Sprintf("\ntrim 0 %d\n", c.trimAll("trim"))
 			require.True(t, c.onEveryNode(func(files map[string][]byte) bool {
 				return strings.Contains(string(files[logdir.LogStartCheckpointName]), entry)
-			}), "DeleteRecords still waits for each replica's checkpoint (P9)")
+			}), "DeleteRecords still waits for each replica's checkpoint (partition P9)")
 			_, err := c.admin.DeleteTopic(t.Context(), other)
 			require.NoError(t, err)
 		}

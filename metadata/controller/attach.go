@@ -35,7 +35,7 @@ func (c *Controller) attachTopics(r request.AttachTopics) error {
 	return c.proposeRecoveryHolds(records)
 }
 
-// checkMayAttach refuses a second source, and a cluster that has a tier of its own (A7).
+// checkMayAttach refuses a second source, and a cluster that has a tier of its own (attach A7).
 func (c *Controller) checkMayAttach(r request.AttachTopics) error {
 	switch location := c.img.AttachedLocation(); {
 	case r.Location == "":
@@ -50,7 +50,7 @@ func (c *Controller) checkMayAttach(r request.AttachTopics) error {
 			return request.Refuse(request.ErrInvalidRequest, "This cluster has tiered topics of its own, so it cannot attach.")
 		}
 	}
-	// With isBranchUnfinished, this keeps a branch's producer ids above the inherited ones, whatever happened since the plan (A5).
+	// With isBranchUnfinished, this keeps a branch's producer ids above the inherited ones, whatever happened since the plan (attach A5).
 	if r.Branch && c.img.NextProducerID() > 0 && !c.isBranchUnfinished() {
 		return request.Refuse(request.ErrInvalidRequest, "This cluster has handed out producer ids, so it cannot inherit topics that take writes. Use a new cluster.")
 	}
@@ -123,8 +123,8 @@ func attachedTopicConfigs(t request.AttachedTopic) map[string]string {
 	return configs
 }
 
-// checkAttachModeAllowsSegmentEvent keeps uploads out of attached topics (A2), and adopted objects out of other topics. Once
-// it is served, a frozen topic never changes (A6), and a branch only moves its log start offset.
+// checkAttachModeAllowsSegmentEvent keeps uploads out of attached topics (attach A2), and adopted objects out of other topics. Once
+// it is served, a frozen topic never changes (attach A6), and a branch only moves its log start offset.
 func checkAttachModeAllowsSegmentEvent(t *image.Topic, ev catalog.Event) error {
 	allowed := !t.IsAttached()
 	switch ev.(type) {

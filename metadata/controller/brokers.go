@@ -269,5 +269,5 @@ func (c *Controller) allocateProducerIDs(r request.AllocateProducerIDs) (request
 // producerIDBlockSize is how many producer ids a broker gets at once, as in Kafka.
 const producerIDBlockSize = 1000
 
-// producerIDLimit is above all producer ids of this cluster. It is the bit that marks the ids in mirrored batches (M3).
+// producerIDLimit is above all producer ids of this cluster. It is the bit that marks the ids in mirrored batches (mirror M3).
 const producerIDLimit = 1 << 52

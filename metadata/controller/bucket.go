@@ -55,7 +55,7 @@ func (c *Controller) checkMayUseBucket(name string, internal bool, whyNoStore st
 }
 
 // writePathChangeRecords returns the extra records needed when a topic's write.path changes. In a multi-node cluster they bump
-// every leader epoch, because write.path affects which leaders are advertised to clients (invariant B8).
+// every leader epoch, because write.path affects which leaders are advertised to clients (forward B8).
 func (c *Controller) writePathChangeRecords(t *image.Topic, overrides map[string]string, whyNoStore string) ([]command.Record, error) {
 	if hasBucketWritePath(overrides) && !t.Bucket() {
 		if err := c.checkMayUseBucket(t.Name, t.Internal, whyNoStore); err != nil {

@@ -152,7 +152,7 @@ func (d *partitionDraft) toChange() (command.PartitionChange, bool) {
 	}
 	d.PartitionEpoch++
 	// Bump the leader epoch also when a replica is removed: it deletes its log, so the leader must forget its progress. With
-	// write.path=bucket, bump it on ISR changes too, since they affect the leaders advertised to clients (B8).
+	// write.path=bucket, bump it on ISR changes too, since they affect the leaders advertised to clients (forward B8).
 	if d.Leader != old.Leader || len(without(old.Replicas, d.Replicas)) > 0 || d.topic.Bucket() && !slices.Equal(d.ISR, old.ISR) {
 		d.LeaderEpoch++
 	}

@@ -45,7 +45,7 @@ func (l *replicaLoad) capacity() placement.Capacity {
 }
 
 // reserveReplicas counts one new replica on each of the brokers. If any broker would exceed its replica limit, it reserves
-// nothing and returns an error (invariant N13).
+// nothing and returns an error (N13).
 func (l *replicaLoad) reserveReplicas(topic string, brokers []cluster.BrokerID) error {
 	if len(brokers) == 0 {
 		return nil

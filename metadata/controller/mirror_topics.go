@@ -152,7 +152,7 @@ func (c *Controller) promoteMirrorTopics(r request.PromoteMirrorTopics) error {
 			after := maps.Clone(t.Configs)
 			maps.DeleteFunc(after, func(key, _ string) bool { return config.IsMirrorStateKey(key) })
 			records = append(records, topicConfigsChanged(t, command.ChangesBetween(t.Configs, after)...))
-			records = append(records, c.nextLeaderEpochRecords(t)...) // leaders treat a promotion as an election (M8)
+			records = append(records, c.nextLeaderEpochRecords(t)...) // leaders treat a promotion as an election (mirror M8)
 			records = append(records, c.img.SkippedOffsetsDeletionRecords(t)...)
 			names, chosen[id] = append(names, t.Name), true
 		}

@@ -77,7 +77,7 @@ func (c *Controller) updateRebalanceOrDrain(m request.Movement, rate int64, size
 	return nil
 }
 
-// proposeMovementState proposes the new rebalance and drain state m and the partition changes atomically, in one command (invariant N11).
+// proposeMovementState proposes the new rebalance and drain state m and the partition changes atomically, in one command (N11).
 func (c *Controller) proposeMovementState(m request.Movement, changes []command.Record) error {
 	if m.Equal(c.img.Movement()) {
 		return c.propose(changes)

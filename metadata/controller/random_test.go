@@ -186,7 +186,7 @@ func (r *randomRun) checkAgainstLast(t *image.Topic, n int, p *image.Partition, 
 	if _, old, ok := r.last.Partition(cluster.TopicPartition{Topic: t.ID, Partition: int32(n)}); ok {
 		switch {
 		case p.LeaderEpoch < old.LeaderEpoch || p.PartitionEpoch < old.PartitionEpoch:
-			bad("M3: an epoch went back")
+			bad("image M3: an epoch went back")
 		case p.Leader != old.Leader && p.LeaderEpoch == old.LeaderEpoch:
 			bad("N4: another leader under the same leader epoch")
 		}

@@ -20,7 +20,7 @@ import (
 const MirrorLevel = RepairLevel
 
 // Mirrors are stored as the configs of pseudo-brokers. Requests cannot address those, and backups leave them out, which keeps
-// the credentials inside the metadata (M10).
+// the credentials inside the metadata (mirror M10).
 const (
 	mirrorsPseudoBroker        cluster.BrokerID = -13 // maps a mirror's name to its request.Mirror, as JSON
 	promotedTopicsPseudoBroker cluster.BrokerID = -14 // has a key MIRROR/TOPIC for each promoted topic

@@ -215,7 +215,7 @@ func (n *Node) checkNewNodeConfig(ctx context.Context, self *nodeInfo, req *join
 	return classifyCheckJoinError(ctx, n.cfg.CheckJoin(ctx, c.Node))
 }
 
-// addMember registers a node and then adds it to Raft as a non-voting observer. Raft must be changed last (invariant D7).
+// addMember registers a node and then adds it to Raft as a non-voting observer. Raft must be changed last (D7).
 func (n *Node) addMember(ctx context.Context, self, joiner *nodeInfo) error {
 	if !n.Image().Clustered() {
 		if err := n.markDirectoriesClustered(); err != nil {

@@ -62,7 +62,7 @@ type metadataDir struct {
 }
 
 // openDirectory validates and locks the metadata directory, creating it if it is missing. In an existing directory it modifies
-// only the lock file (invariant D1).
+// only the lock file (D1).
 func openDirectory(fs disk.FS, dir string, node cluster.BrokerID) (*metadataDir, error) {
 	d := &metadataDir{fs: fs, path: path.Clean(dir)}
 	// Check before locking, so that a foreign directory gets no lock file. Check again under the lock.

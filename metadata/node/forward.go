@@ -49,7 +49,7 @@ type forwardedReply struct {
 }
 
 // Submit implements watch.Watch by sending req to the active controller, waiting until ctx ends if there is none. On success, the
-// local image already includes the change (invariant D3).
+// local image already includes the change (D3).
 func (n *Node) Submit(ctx context.Context, req request.Request) (request.Result, error) {
 	if _, ok := req.(request.AdvanceLogStart); ok {
 		select {

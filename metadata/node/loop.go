@@ -56,7 +56,7 @@ type inFlightItem struct {
 	err        error // why the proposal failed, or why the state refused it
 }
 
-// controllerLoop makes all calls to the controller from a single goroutine, and proposes its commands to Raft (invariant D4).
+// controllerLoop makes all calls to the controller from a single goroutine, and proposes its commands to Raft (D4).
 type controllerLoop struct {
 	ctrl  *controller.Controller
 	q     *quorum.Quorum

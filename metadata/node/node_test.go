@@ -110,7 +110,7 @@ func TestSegments(t *testing.T) {
 }
 
 // A subscriber gets the whole image first and then every change once, each
-// leading on from the one before (W2).
+// leading on from the one before (watch W2).
 func TestSubscribe(t *testing.T) {
 	noLeak(t)
 	n := mustStart(t, disktest.NewCrash(1))

@@ -183,7 +183,7 @@ func (n *Node) openExisting(ctx context.Context, logDirsClusterID string) (bool,
 }
 
 // checkNotOlderThanLogs returns an error if a cluster member's metadata directory is older than its log directories. An old copy
-// has lost Raft entries and votes, so running Raft on it would be unsafe (invariant D8).
+// has lost Raft entries and votes, so running Raft on it would be unsafe (D8).
 func (n *Node) checkNotOlderThanLogs() error {
 	logs := n.cfg.Logs
 	if logs == nil || !logs.Clustered() {

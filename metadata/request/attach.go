@@ -3,12 +3,11 @@ package request
 import "strandline/internal/cluster"
 
 // The requests in this file serve topics from the object store of another cluster, the source. They need metadata level 7.
-// The labels A1 to A8 are defined in package tiering/attach.
 
 // AttachTopics creates topics under the source's ids, with cluster.HoldOffline. A topic that is attached already only gets
 // the partitions that it lacks and, if it is followed, the configs. The request can be repeated. The answer is nil.
 type AttachTopics struct {
-	// Location is the id of the source's location. The first request records it, and later ones must name the same (A7).
+	// Location is the id of the source's location. The first request records it, and later ones must name the same (attach A7).
 	Location string
 	// Branch makes the cluster a branch. The first request decides that.
 	Branch bool
@@ -25,7 +24,7 @@ type AttachedTopic struct {
 	AsOfMs     int64             // 0: the latest manifests
 }
 
-// AdoptObjects changes the list of an attached partition's objects, all at once (A3). The answer is nil.
+// AdoptObjects changes the list of an attached partition's objects, all at once (attach A3). The answer is nil.
 type AdoptObjects struct {
 	Partition   cluster.TopicPartition
 	LeaderEpoch cluster.LeaderEpoch

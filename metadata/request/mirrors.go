@@ -5,14 +5,13 @@ import (
 	"strandline/metadata/access"
 )
 
-// Mirror holds the settings of a mirror, which copies the topics of another cluster, its source. The labels M1 to M10 are
-// defined in package broker/mirror.
+// Mirror holds the settings of a mirror, which copies the topics of another cluster, its source.
 type Mirror struct {
 	Name            string
 	Source          []string // bootstrap addresses
 	SourceClusterID string
 	// Properties are the client properties for the source and its schema registry. They contain credentials, so no client,
-	// log or object store may get them (M10).
+	// log or object store may get them (mirror M10).
 	Properties              map[string]string
 	Topics, Exclude, Groups string // regular expressions
 	ACLs                    bool
@@ -55,7 +54,7 @@ type MirrorTopic struct {
 	SyncedMs   int64             // raises mirror.synced.ms, which starts at the topic's creation
 }
 
-// StopMirrorTopic ends the copying of a topic for good (M5). The first reason is kept. The answer is nil.
+// StopMirrorTopic ends the copying of a topic for good (mirror M5). The first reason is kept. The answer is nil.
 type StopMirrorTopic struct {
 	Topic  cluster.TopicID
 	Reason string

@@ -89,7 +89,7 @@ func (m *memory) dump() string {
 // serve returns the registry's URL. A request fails if fails says so.
 func (m *memory) serve(fails func(path string) bool) string {
 	return listen(m.t, func(w http.ResponseWriter, r *http.Request) {
-		assert.Equal(m.t, http.MethodGet, r.Method, "M9")
+		assert.Equal(m.t, http.MethodGet, r.Method, "mirror M9")
 		answer := m.api.Serve(r.Context(), authorizer.Rights{}, rest.Request{Method: r.Method, Target: r.RequestURI})
 		if fails(r.URL.Path) {
 			answer = rest.Response{Status: http.StatusInternalServerError}

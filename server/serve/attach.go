@@ -14,7 +14,7 @@ import (
 )
 
 // attached reports whether the node's object store is another cluster's. The parts that write there then exist, for the status
-// responses, but never start (A2).
+// responses, but never start (attach A2).
 func (n *Node) attached() bool { return n.cfg.Broker.Store.Attached }
 
 // newFollower returns the part that follows the source of an attached node, and nil on any other node.

@@ -145,7 +145,7 @@ const stepTimeoutMinutes = 5
 
 // attemptWithTimeout calls do once, and reports the step as waiting after a minute. It times out with errStepTimedOut even if do ignores
 // its context. do may then still be running, so the caller must end the session at once. A late commit is safe, because it is
-// handled like a commit by a second writer (T3).
+// handled like a commit by a second writer (table/rules T3).
 func (c *Copier) attemptWithTimeout(s step, do func() error) error {
 	began, done := time.Now(), make(chan error, 1)
 	labels := pprof.Labels("topic", c.topic.Name, "step", string(s))

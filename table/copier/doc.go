@@ -3,8 +3,8 @@
 //
 // A session opens the table and reads from its position. Records wait in memory, sorted by day,
 // then go into Parquet files, and the files into a commit. A step that fails is repeated until it
-// succeeds, and nothing is read meanwhile (T6). If another process has moved the table, the session
-// drops its work and a new one begins (T3).
+// succeeds, and nothing is read meanwhile (table/rules T6). If another process has moved the table, the session
+// drops its work and a new one begins (table/rules T3).
 //
 // Goroutines: those of the session's source.Reader, and one for the current attempt of a step. An
 // attempt that does not return is abandoned with its session, and the log then shows all goroutines.

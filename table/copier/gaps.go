@@ -11,7 +11,7 @@ import (
 )
 
 // handleGaps handles records that are missing between the table and its topic: it stops copying or, with AcceptGap, records the
-// gaps in the table (T7). It first commits the records read so far, which reveals whether another writer has copied the missing
+// gaps in the table (table/rules T7). It first commits the records read so far, which reveals whether another writer has copied the missing
 // ones.
 func (s *session) handleGaps(ctx context.Context, gaps rules.Gaps) error {
 	if err := s.commit(ctx); err != nil {

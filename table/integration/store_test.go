@@ -140,7 +140,7 @@ func TestTheTableStaysInOrder(t *testing.T) {
 	(&site{t: t}).requireExactly(h.Location(), h.records[1:])
 }
 
-// T4: the Iceberg library would repeat a stale writer's commit if the table asks for retries.
+// table/rules T4: the Iceberg library would repeat a stale writer's commit if the table asks for retries.
 func TestAStaleCommitIsNeverRepeated(t *testing.T) {
 	t.Parallel()
 	w := &warehouse.Warehouse{Store: openDirectory(t)}

@@ -131,7 +131,7 @@ func (t Topic) Cleanup(ctx context.Context) (cleanup rules.Cleanup, _ error) {
 	return cleanup, nil
 }
 
-// PublishPosition commits the table's offsets to its consumer group, so that lag monitoring tools can see them (T8).
+// PublishPosition commits the table's offsets to its consumer group, so that lag monitoring tools can see them (table/rules T8).
 // It marks them with a hash of the table's location, and reports whether the group had another table's mark.
 func (t Topic) PublishPosition(ctx context.Context, groupSuffix, location string, p rules.Position) (shared bool, _ error) {
 	group, mark := client.TableWriterGroupID(t.Name), fmt.Sprintf("table %08x", crc32.ChecksumIEEE([]byte(location)))

@@ -16,7 +16,7 @@ import (
 	"github.com/apache/iceberg-go/table"
 )
 
-// verifiedDataFileSuffix is the name suffix of data files whose column min/max bounds were verified (T10). Unlike a table property, a file
+// verifiedDataFileSuffix is the name suffix of data files whose column min/max bounds were verified (table/rules T10). Unlike a table property, a file
 // name survives rollbacks and manifest rewrites by other engines.
 const verifiedDataFileSuffix = "-v2.parquet"
 

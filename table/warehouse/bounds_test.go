@@ -37,7 +37,7 @@ func (w writer) addColumns() (x, s int, read func([]byte) columns.EncodedValue) 
 
 func doubleBytes(x float64) []byte { return binary.LittleEndian.AppendUint64(nil, math.Float64bits(x)) }
 
-// T10.
+// table/rules T10.
 func TestABoundCoversAllValuesOrIsAbsent(t *testing.T) {
 	w := newTable(t)
 	x, s, read := w.addColumns()

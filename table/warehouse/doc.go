@@ -2,7 +2,7 @@
 // their commits and their maintenance. Package rules has the invariants.
 //
 // The Iceberg library supplies the formats, the REST client and the reader of data files. This
-// package builds each snapshot itself and sends it to the catalog once (T4).
+// package builds each snapshot itself and sends it to the catalog once (table/rules T4).
 //
 // A Table is for one goroutine. Goroutines: none that outlive a call.
 //

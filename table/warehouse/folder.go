@@ -19,7 +19,7 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// folderCatalog is an Iceberg catalog for one table, kept entirely in the object store (T5). It uses the file layout of Iceberg's
+// folderCatalog is an Iceberg catalog for one table, kept entirely in the object store (table/rules T5). It uses the file layout of Iceberg's
 // Hadoop tables.
 type folderCatalog struct {
 	files fileStore

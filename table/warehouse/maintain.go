@@ -29,7 +29,7 @@ const (
 // mergeSemaphore lets one table of the process merge at a time, because the new file is in memory.
 var mergeSemaphore = semaphore.NewWeighted(1)
 
-// Maintain does one maintenance step (T9) on the table as it was loaded. It reports whether nothing was left to do.
+// Maintain does one maintenance step (table/rules T9) on the table as it was loaded. It reports whether nothing was left to do.
 func (t *Table) Maintain(ctx context.Context) (nothingToDo bool, _ error) {
 	if t.warehouse.NoMaintenance {
 		return true, nil

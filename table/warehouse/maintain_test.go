@@ -53,7 +53,7 @@ func TestAMergeKeepsEveryRowAndThePosition(t *testing.T) {
 	require.False(t, has(other))
 }
 
-// T9.
+// table/rules T9.
 func TestAFileIsDeletedOnlyOnceItIsOldAndInNoSnapshot(t *testing.T) {
 	w := newTable(t)
 	for _, name := range []string{"expired.parquet", "live.parquet", "orphan.parquet", "notes.txt"} {

@@ -26,7 +26,7 @@ type positionProperty struct {
 
 func summaryOf(s *table.Snapshot) iceberg.Properties { return orZero(orZero(s).Summary).Properties }
 
-// findPosition returns the topic offsets up to which the table has copied (T2). If the error is rules.Gaps, it returns the
+// findPosition returns the topic offsets up to which the table has copied (table/rules T2). If the error is rules.Gaps, it returns the
 // offsets of the writer's last commit.
 func (t *Table) findPosition(ctx context.Context, meta table.Metadata) (rules.Position, error) {
 	parse := func(text string, millis int64) (rules.Position, error) {

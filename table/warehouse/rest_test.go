@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// T3, T4 and T6: a commit names its parent and is sent once. Only a refusal stops the table.
+// table/rules T3, T4 and T6: a commit names its parent and is sent once. Only a refusal stops the table.
 func TestWhatACatalogsAnswerToACommitMeans(t *testing.T) {
 	base := newTable(t)
 	base.must(base.add())

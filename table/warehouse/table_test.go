@@ -16,7 +16,7 @@ import (
 	"strandline/tiering/objstore/mem"
 )
 
-// T3 to T5.
+// table/rules T3 to T5.
 func TestOfTwoWritersOnlyOneCommits(t *testing.T) {
 	first := newTable(t)
 	second := first.reopen()
@@ -29,7 +29,7 @@ func TestOfTwoWritersOnlyOneCommits(t *testing.T) {
 	require.EqualValues(t, 2, second.summary().Rows)
 }
 
-// T1. Each call to the store fails in turn, before or after its effect.
+// table/rules T1. Each call to the store fails in turn, before or after its effect.
 func TestRowsAndPositionAreOneCommit(t *testing.T) {
 	hiddenCommits := 0
 	for _, after := range []bool{false, true} {
@@ -54,7 +54,7 @@ func TestRowsAndPositionAreOneCommit(t *testing.T) {
 	require.Equal(t, 1, hiddenCommits, "only the last write commits")
 }
 
-// T2. The writer has committed the offsets 1 and 2, with one row each.
+// table/rules T2. The writer has committed the offsets 1 and 2, with one row each.
 func TestThePositionAfterAnotherEngineHasCommitted(t *testing.T) {
 	for name, c := range map[string]struct {
 		parent            int    // the writer's commit on which the engine builds
@@ -103,7 +103,7 @@ func TestThePositionAfterAnotherEngineHasCommitted(t *testing.T) {
 				}
 				require.Equal(t, []int64{c.want}, tbl.Position().Offsets)
 			}
-			if c.gap { // T7
+			if c.gap { // table/rules T7
 				w.must(w.Append(t.Context(), nil, w.Position(), gaps))
 				require.EqualValues(t, gaps, w.reopen().Gaps())
 			}
@@ -133,7 +133,7 @@ func TestAWriterNoticesThatItsTableWasReplaced(t *testing.T) {
 	require.ErrorIs(t, w.Load(t.Context()), ErrReplaced)
 }
 
-// T5.
+// table/rules T5.
 func TestTheHighestVersionCountsAndTheHintFollows(t *testing.T) {
 	const hintName, versions = "metadata/version-hint.text", 2 * rules.MetadataVersionsKept
 	w := newTable(t)

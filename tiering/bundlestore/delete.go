@@ -60,7 +60,7 @@ type DeleterConfig struct {
 	Recovering func() bool
 }
 
-// deleter deletes bundles by their age alone (B10). Only its goroutine uses it.
+// deleter deletes bundles by their age alone (forward B10). Only its goroutine uses it.
 type deleter struct {
 	DeleterConfig
 	s       *Store

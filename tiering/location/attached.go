@@ -34,7 +34,7 @@ func ReadSource(ctx context.Context, store objstore.Store, clusterID, attachedLo
 	return owner, nil
 }
 
-// CheckAttachment returns a *RefusedError if the node would mix a tier of its own with an attached store (A7). Call it before
+// CheckAttachment returns a *RefusedError if the node would mix a tier of its own with an attached store (attach A7). Call it before
 // anything else uses the store. A store that does not answer lets the node start, because every key names its location.
 func (g *Gate) CheckAttachment(ctx context.Context) error {
 	img := g.cfg.Metadata().Image()
@@ -82,7 +82,7 @@ func (c *Checker) sourceLocationID(ctx context.Context) (string, error) {
 	return owner.LocationID, err
 }
 
-// compareAttachedStores takes the place of a proof, which writes, if either broker is attached (A2).
+// compareAttachedStores takes the place of a proof, which writes, if either broker is attached (attach A2).
 func (c *Checker) compareAttachedStores(ctx context.Context, peerID cluster.BrokerID, peer brokerStoreInfo) error {
 	self := c.cfg.Mesh.Self().Node
 	if peer.Attached != c.cfg.Attached {

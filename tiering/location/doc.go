@@ -49,7 +49,7 @@
 //     another broker has found the new one, unless the cluster has no other broker.
 //   - S7 The output of compaction or of an import goes live only after another broker has
 //     found it, and most brokers that answer have it. It does not wait for fenced brokers.
-//   - S8 (A2, A7) An attached broker has no claim and writes no proof. It compares location ids,
+//   - S8 (attach A2, A7) An attached broker has no claim and writes no proof. It compares location ids,
 //     and does not start with the metadata of a store's owner.
 //   - S9 Brokers with the same bucket and endpoint repeat a failed proof for a while. During
 //     that doubt, uploads pause (S3), but nothing lasting is decided: a join, a start and

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// cloudDoubtPeriod is how long S3 may miss new objects after versioning is first enabled.
+	// cloudDoubtPeriod is how long Amazon S3 may miss new objects after versioning is first enabled.
 	cloudDoubtPeriod = 15 * time.Minute
 	// loopbackDoubtPeriod is shorter, because localhost may well be another store on each machine.
 	loopbackDoubtPeriod = 30 * time.Second

@@ -84,7 +84,7 @@ func (p *attachPlanner) checkFinishesBranch() {
 	}
 }
 
-// planProducerIDs starts the branch's producer ids above the source's (A5). The gap covers ids that the store does not show.
+// planProducerIDs starts the branch's producer ids above the source's (attach A5). The gap covers ids that the store does not show.
 func (p *attachPlanner) planProducerIDs() {
 	highest := cluster.ProducerID(0)
 	for _, b := range p.backups {

@@ -78,7 +78,7 @@ func (s *Service) attachPartition(
 	if err != nil {
 		return err
 	}
-	if producer > 0 { // a branch continues above the producer ids of the later view too (A5)
+	if producer > 0 { // a branch continues above the producer ids of the later view too (attach A5)
 		if _, err := s.submit(ctx, request.RaiseCounters{NextProducerID: producer + producerIDGap}); err != nil {
 			return err
 		}

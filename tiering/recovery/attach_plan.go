@@ -116,7 +116,7 @@ func (p *attachPlanner) planAttachedPartition(t *foundTopic, tp cluster.TopicPar
 			"the source lost offsets %d to %d of %s-%d in a recovery; consumers skip them here too",
 			gone.From, gone.To-1, t.Name, tp.Partition)
 	}
-	p.counters.LeaderEpochs[tp] = epoch + leaderEpochGap // above every served batch (A5)
+	p.counters.LeaderEpochs[tp] = epoch + leaderEpochGap // above every served batch (attach A5)
 	if c.lost != nil {
 		p.reportLostPartition(t, tp.Partition, c)
 	}
@@ -186,7 +186,7 @@ func (p *attachPlanner) warnOfEmptyViews() {
 	}
 }
 
-// warnOfUnlistedObjects names the topics with objects after their last manifest. A source that is gone never lists them (A6).
+// warnOfUnlistedObjects names the topics with objects after their last manifest. A source that is gone never lists them (attach A6).
 func (p *attachPlanner) warnOfUnlistedObjects() {
 	var names []string
 	for _, t := range p.topics {

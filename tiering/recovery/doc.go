@@ -7,7 +7,7 @@
 // relist.go lists a partition again before an absence counts as a loss.
 //
 // Service is also `strandline tier attach` (attach_*.go), a recovery without the takeover. It reads a View
-// from one manifest alone (view*.go), as tiering/attach does to follow. That package defines A1 to A8.
+// from one manifest alone (view*.go), as tiering/attach does to follow.
 // ReadPastTopic and ReadHistories (past_*.go) read such views without a broker, for `strandline topic restore`.
 //
 // Recovery repairs a lone broker's metadata when it is older than the logs,

@@ -12,7 +12,7 @@ import (
 	"strandline/tiering/manifest"
 )
 
-// View is the list of objects in one manifest of another cluster, after it was checked (A8).
+// View is the list of objects in one manifest of another cluster, after it was checked (attach A8).
 type View struct {
 	Manifest *manifest.Manifest
 	// Start and End are the offsets that an attached partition serves. Segments and skipped cover them without a gap.

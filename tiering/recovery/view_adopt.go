@@ -40,7 +40,7 @@ func (a adoption) unpack() request.AdoptObjects {
 	return request.AdoptObjects{LogStart: a.logStart, RemoteEnd: a.remoteEnd, Segments: segments}
 }
 
-// AdoptView makes an attached partition list the objects of a view (A3), and returns the catalog's new generation.
+// AdoptView makes an attached partition list the objects of a view (attach A3), and returns the catalog's new generation.
 //
 // generation is the catalog's from before the view's manifest was listed. If the catalog has changed since, it may hold a later
 // manifest, and AdoptView fails with request.ErrInvalidSegmentState.
@@ -74,7 +74,7 @@ func AdoptView(ctx context.Context, store objstore.Store, meta watch.Watch, tp c
 		return 0, request.Refuse(request.ErrUnknownTopicID, "the topic was deleted in this cluster")
 	}
 	epoch := state.LeaderEpoch
-	if v.lastEpoch() >= epoch { // only then, because a new leader epoch is an election (A5)
+	if v.lastEpoch() >= epoch { // only then, because a new leader epoch is an election (attach A5)
 		epoch = v.lastEpoch() + leaderEpochGap
 		if _, err := meta.Submit(ctx, request.RaiseCounters{LeaderEpochs: map[cluster.TopicPartition]cluster.LeaderEpoch{tp: epoch}}); err != nil {
 			return 0, err

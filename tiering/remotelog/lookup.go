@@ -110,7 +110,7 @@ func (l *Log) State(ctx context.Context, tp cluster.TopicPartition) (partition.R
 	})
 	if errors.Is(err, ErrMissingObject) && l.isAttached(tp.Topic) {
 		// The source has deleted the last object, and a branch's own records still need new replicas. They can do without the
-		// producer state, because no inherited producer writes here (A5).
+		// producer state, because no inherited producer writes here (attach A5).
 		state.Epochs = []leaderepoch.Entry{{Epoch: sum.LastEpoch, Start: sum.RemoteEnd - 1}}
 		return state, nil
 	}

@@ -9,7 +9,7 @@ import (
 	"strandline/internal/varint"
 )
 
-// ID identifies a bundle, an object in the store that holds produced batches. No ID is used twice (B3).
+// ID identifies a bundle, an object in the store that holds produced batches. No ID is used twice (forward B3).
 type ID struct {
 	Minute      int64 // when the bundle was uploaded, in minutes since 1970
 	Broker      cluster.BrokerID

@@ -361,7 +361,7 @@ func TestNoTaskRunsTwiceAndEveryGroupSettles(t *testing.T) {
 	}
 }
 
-// requireExclusive checks R1 and S1 on what clients run, or have been told to run.
+// requireExclusive checks S1 and roster R1 on what clients run, or have been told to run.
 func requireExclusive(t *testing.T, seed uint64, clients []*client) {
 	holder := map[string]string{}
 	for _, c := range clients {

@@ -25,7 +25,7 @@ func (c *copier) loadLastRecord() error {
 	return err
 }
 
-// compare checks that the source's log continues ours (M4). It returns the answer at our log end offset.
+// compare checks that the source's log continues ours (mirror M4). It returns the answer at our log end offset.
 func (c *copier) compare(l *fetchLoop) (answer, error) {
 	compared := true
 	if c.last != nil {
@@ -105,7 +105,7 @@ func (c *copier) compareFrom(l *fetchLoop, from cluster.Offset) (shared bool, er
 // confirmUnmatched returns a stopError if one log still holds the record that the other lacked.
 func (c *copier) confirmUnmatched(l *fetchLoop, offset cluster.Offset, remedy string) error {
 	// The two logs were read over some time, during which retention or compaction may have removed the record from both. A
-	// stop is durable (M5), so look again before asking for one.
+	// stop is durable (mirror M5), so look again before asking for one.
 	if start, err := l.listOffset(c, earliestTimestamp); err != nil || start > offset {
 		return err
 	}

@@ -154,7 +154,7 @@ func (c *copier) checkRemovals(a answer) error {
 	return nil
 }
 
-// followLogStart begins to raise the log start offset to the source's, if that is due (M6). It never empties the log
+// followLogStart begins to raise the log start offset to the source's, if that is due (mirror M6). It never empties the log
 // past its end: only joining does.
 func (c *copier) followLogStart() {
 	log, start := c.log, min(c.sourceStart, c.log.HighWatermark())

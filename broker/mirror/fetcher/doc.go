@@ -1,8 +1,8 @@
-// Package fetcher copies records from the sources of mirrors into the partitions that this broker leads. The rules,
-// and the labels M1 to M10, are in broker/mirror.
+// Package fetcher copies records from the sources of mirrors into the partitions that this broker leads. The rules
+// and the invariants are in broker/mirror.
 //
 // A partition's copier is in one of two phases. While it joins, it runs on a goroutine of its own: it finds the
-// source's leader, compares its last record (M4), and handles an offset that is out of range. Then it is a member of
+// source's leader, compares its last record (mirror M4), and handles an offset that is out of range. Then it is a member of
 // that leader's fetchLoop, which fetches for all its members in one fetch session. After any error, a member leaves the
 // loop and joins again. So the loop handles no errors, and a failing partition does not hold up the others.
 //

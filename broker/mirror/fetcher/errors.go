@@ -26,7 +26,7 @@ func (e noRoomError) Error() string {
 	return fmt.Sprintf("broker %d has little disk space above disk.reserved.bytes; copying continues once uploads have made room, or you have", e.broker)
 }
 
-// stopError says why a topic can never continue (M5), and names the remedy.
+// stopError says why a topic can never continue (mirror M5), and names the remedy.
 type stopError string
 
 func (e stopError) Error() string { return string(e) }

@@ -57,7 +57,7 @@ func (c *copier) pauseAfter(err error) {
 	chans.Sleep(c.ctx, pause)
 }
 
-// stopTopic stores the reason in the metadata (M5), which ends the copiers of all the topic's partitions.
+// stopTopic stores the reason in the metadata (mirror M5), which ends the copiers of all the topic's partitions.
 func (c *copier) stopTopic(reason string) {
 	c.setState(false, reason)
 	c.m.logger.Error("a mirror topic has stopped", "topic", c.topic, "reason", reason)
@@ -148,7 +148,7 @@ func (c *copier) openLog() error {
 	return nil
 }
 
-// restartLog empties the log, because the source has deleted all its records and more (M6).
+// restartLog empties the log, because the source has deleted all its records and more (mirror M6).
 func (c *copier) restartLog(start cluster.Offset) error {
 	// ListOffsets identifies the topic by name. Make sure that the offset is not that of a new topic.
 	table, err := c.m.leadersAfter(c.ctx, time.Now())

@@ -25,7 +25,7 @@ const (
 // ErrResponseTooLarge means that the source announced a response above the limit.
 var ErrResponseTooLarge = errors.New("the source's response is too large")
 
-// responseShapes lists the only APIs that are sent to a source. None of them writes (M9).
+// responseShapes lists the only APIs that are sent to a source. None of them writes (mirror M9).
 var responseShapes = map[kmsg.Key]wire.Shape{
 	kmsg.ApiVersions: nil, kmsg.SASLHandshake: nil, kmsg.SASLAuthenticate: nil,
 

@@ -146,7 +146,7 @@ func TestClientsFollowTheSettings(t *testing.T) {
 		require.Same(t, first, client())
 		require.NoError(t, ask(first))
 		_, err := first.Broker(1).Request(t.Context(), kmsg.NewPtrDeleteTopicsRequest())
-		require.ErrorContains(t, err, "does not send DeleteTopics", "M9")
+		require.ErrorContains(t, err, "does not send DeleteTopics", "mirror M9")
 
 		settings.Store(&Settings{Bootstrap: []string{"b"}, ClusterID: "A"})
 		require.ErrorContains(t, ask(client()), "belongs to cluster B")

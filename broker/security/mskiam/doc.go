@@ -3,10 +3,10 @@
 //
 // Owns: the credentials of a login, and their renewal before they expire.
 //
-// Invariants (M10 is defined in broker/mirror):
+// Invariants:
 //
 //   - A mirror's login signs only for the hosts, and assumes only the roles, that its broker allows.
-//     It opens no profile, not even the default one (M10).
+//     It opens no profile, not even the default one (mirror M10).
 //   - A profile or role that fails is an error. Java would go on with the machine's own identity.
 //   - Errors contain no secrets, and quote no response of AWS.
 //

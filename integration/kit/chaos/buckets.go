@@ -177,7 +177,7 @@ func (w *worker) sendSplit(batches []batch) (acked int, err error) {
 
 // overtake ends a transaction of the first protocol while its last batch is in a bundle. The
 // next transaction of the same epoch has the same partition and the other outcome, so a
-// batch that slips into it shows (B6).
+// batch that slips into it shows (forward B6).
 func (t *transactor) overtake(txn int32) error {
 	p := pick(t.rng, t.run.transactional()...)
 	add := func() error {

@@ -107,7 +107,7 @@ func (t *transactor) round() error {
 // prepare chooses the protocol, and starts a new epoch where a client has to.
 func (t *transactor) prepare() error {
 	second := t.run.secondProtocol.Load() && t.rng.IntN(8) > 0
-	if t.run.plan.Buckets && t.group == transactionGroups[0] { // only the first protocol needs B6
+	if t.run.plan.Buckets && t.group == transactionGroups[0] { // only the first protocol needs this (forward B6)
 		second = second && t.rng.IntN(4) == 0
 	}
 	if t.ready && (t.session.second || !second && !t.unsure) {

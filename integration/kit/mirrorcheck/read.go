@@ -1,5 +1,5 @@
 // Package mirrorcheck compares a mirror topic with its source, as clients see both: the raw
-// batches for invariant M1 of broker/mirror, and the records of a read_committed consumer.
+// batches for invariant mirror M1, and the records of a read_committed consumer.
 // It shares no code with the broker.
 package mirrorcheck
 

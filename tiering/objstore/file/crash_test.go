@@ -101,7 +101,7 @@ func leftovers(t *testing.T, fs disk.FS) (out []string) {
 }
 
 // TestPowerLossAtAnyPoint: completed puts and deletes survive, and nothing
-// half-written is ever visible (F1, F2, O1, O2).
+// half-written is ever visible (F1, F2; objstore O1, O2).
 func TestPowerLossAtAnyPoint(t *testing.T) {
 	ops := []func(ctx context.Context, s objstore.Store, h *history) error{}
 	put := func(key string, i int, ifAbsent bool) {
