@@ -43,7 +43,7 @@ var authorizationErrors = []*kerr.Error{kerr.TopicAuthorizationFailed, kerr.Grou
 // storageErrorText replaces Kafka's description of KAFKA_STORAGE_ERROR, which blames only the disk.
 const storageErrorText = "the broker cannot use its disk or the object store; see `strandline cluster status` and `strandline tier status`"
 
-// DescribeError returns the message for err like Explain, but adds no advice about ACLs.
+// DescribeError returns the message for err like ExplainError, but adds no advice about ACLs.
 func DescribeError(err error) string {
 	if said := (*ExplainedError)(nil); errors.As(err, &said) {
 		return err.Error()

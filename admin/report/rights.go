@@ -16,7 +16,7 @@ const (
 // ACLEnforcement says what a broker does with ACLs.
 type ACLEnforcement string
 
-// The kinds of Enforcement.
+// The kinds of ACLEnforcement.
 const (
 	Enforced     ACLEnforcement = "enforced"
 	ReportOnly   ACLEnforcement = "report-only"

@@ -10,7 +10,7 @@ import (
 )
 
 // trafficCounter returns the counter for a request's cross-zone traffic. It must be called on the connection's reader
-// goroutine, before detachFromFrame.
+// goroutine, before detachFromRequestBuffer.
 func (h *Handler) trafficCounter(c call, zone string) traffic.Client {
 	return h.cfg.Traffic.Client(&c.metered, zone, c.ClientID, c.Principal, c.Remote)
 }

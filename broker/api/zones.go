@@ -44,7 +44,7 @@ func (h *Handler) clientZone(c *Conn, clientID []byte) zone.Client {
 }
 
 // clientRoutingZone returns the zone whose replicas are advertised to the client as leaders, or "". The zone that the client runs in
-// is c.from.Zone. Both stay valid after detachFromFrame.
+// is c.from.Zone. Both stay valid after detachFromRequestBuffer.
 func clientRoutingZone(c call) string {
 	if !c.from.Steered {
 		return ""

@@ -6,6 +6,6 @@
 //
 // Files: tls-overrides.json in metadata.log.dir.
 //
-// Goroutines: one, which Follow starts and its stop function ends.
+// Goroutines: one, which WatchOverrides starts and its stop function ends.
 // It starts one more per host name that it looks up.
 package dynamicconfig

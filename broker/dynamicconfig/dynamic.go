@@ -28,7 +28,7 @@ const (
 	rememberedWarningsMax = 10_000
 )
 
-// Config configures Follow. All fields are required.
+// Config configures WatchOverrides. All fields are required.
 type Config struct {
 	Broker *config.Broker // Follow sets the pool sizes in Broker before it returns
 	Watch  interface {

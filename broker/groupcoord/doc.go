@@ -27,7 +27,7 @@
 //  1. Give it a Type, record types and a ViewKind in package group.
 //  2. Write a groupKind and a liveGroup in a file like kind_consumer.go, and add the kind
 //     to groupKinds.
-//  3. Add its requests. Each calls find, checks the type with groupAs, and ends in apply
+//  3. Add its requests. Each calls findOrLoadGroup, checks the type with groupAs, and ends in apply
 //     or refuse.
 //
 // # Invariants

@@ -32,7 +32,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const self = cluster.BrokerID(1)
 
-// cluster of one broker, as its image shows it.
+// world is a cluster of one broker, as its image shows it.
 type world struct {
 	mu       sync.Mutex
 	img      *image.Image
@@ -292,7 +292,7 @@ func (k *kit) of(groupID string) *replica {
 	return k.replicas[p]
 }
 
-// held lists the groups in memory.
+// inMemory lists the groups in memory.
 func (k *kit) inMemory() []string {
 	var ids []string
 	for _, r := range k.replicas {

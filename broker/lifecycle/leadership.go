@@ -24,7 +24,7 @@ type Leadership struct {
 	rejoined atomic.Bool
 }
 
-// NewLeadership returns a Leadership. Only Hung may be called before Follow.
+// NewLeadership returns a Leadership. Only DiskHung may be called before Follow.
 func NewLeadership(cfg HandoverConfig) *Leadership {
 	s := &Leadership{cfg: cfg}
 	s.changed.Store(&time.Time{})

@@ -84,7 +84,7 @@
 //     be opened or deleted.
 //
 //   - M10 A replica that has lost records takes no role before the controller knows:
-//     from the registration (Missing, Incomplete), or from a report of its directory as lost.
+//     from the registration (MissingReplicas, IncompleteReplicas), or from a report of its directory as lost.
 //     It stays lost until another replica leads, or the controller has it down as incomplete.
 //
 // # Errors

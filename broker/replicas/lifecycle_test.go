@@ -154,9 +154,6 @@ func countSuffix(names []string, suffix string) int {
 	return n
 }
 
-// TestLeftovers: folders of topics deleted while the broker was down go, and so
-// do folders half removed; one of a topic that this cluster never showed is kept
-// aside (M2).
 // A topic that was deleted and made again under its name while the node was down
 // gets nothing of the old one, and keeps what it is given.
 func TestTopicMadeAgainWhileDown(t *testing.T) {
@@ -190,6 +187,9 @@ func TestTopicMadeAgainWhileDown(t *testing.T) {
 	})
 }
 
+// TestLeftovers: folders of topics deleted while the broker was down go, and so
+// do folders half removed; one of a topic that this cluster never showed is kept
+// aside (M2).
 func TestLeftovers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs, ctl := disktest.NewCrash(1), newController(t)

@@ -61,7 +61,7 @@ func answer(out *wire.Out, correlation int32) {
 	out.End()
 }
 
-// later is a Deferred that its test completes.
+// later is a DeferredResponse that its test completes.
 type later struct {
 	correlation int32
 	ready       chan struct{}

@@ -35,7 +35,7 @@ var (
 	ErrCoordinatorNotAvailable = errors.New("the transaction coordinator is not available")
 )
 
-// ErrNeedProducerID asks the caller to run a transition again with Env.FreshID.
+// ErrNeedProducerID asks the caller to run a transition again with TransitionEnv.FreshID.
 var ErrNeedProducerID = errors.New("the transition needs a new producer id")
 
 // ErrMalformedRecord marks a record that is damaged, or of a newer version.

@@ -78,7 +78,7 @@ func dumpFile(ctx context.Context, name string, deep, asJSON bool) error {
 	return err
 }
 
-// textOrBase64OrNil is like printable, but keeps nil so that JSON shows null.
+// textOrBase64OrNil is like textOrBase64, but keeps nil so that JSON shows null.
 func textOrBase64OrNil(b []byte) any {
 	if b == nil {
 		return nil

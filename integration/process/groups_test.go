@@ -598,8 +598,6 @@ func groupMistakes(s shell, topic, name string) {
 	require.Contains(s.t, s.does("", "group", "--help"), "reset-offsets billing --topic orders:0,1 --to earliest")
 }
 
-// TestMetricsOfGroups reads the lag of each partition and the states of groups from
-// the metrics, of both protocols, while members come and go.
 // TestNoCoordinator: where the offsets topic cannot be made, commands say what is
 // missing once their time is over, and the log says why, once.
 func TestNoCoordinator(t *testing.T) {
@@ -619,6 +617,8 @@ func TestNoCoordinator(t *testing.T) {
 	require.Equal(t, 1, strings.Count(server.Log(), "topic not created"), "it is said once a minute")
 }
 
+// TestMetricsOfGroups reads the lag of each partition and the states of groups from
+// the metrics, of both protocols, while members come and go.
 func TestMetricsOfGroups(t *testing.T) {
 	t.Parallel()
 	s := shell{kit.Start(t, map[string]string{

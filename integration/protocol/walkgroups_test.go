@@ -505,7 +505,7 @@ func consumerBeat(change func(w *world, r *kmsg.ConsumerGroupHeartbeatRequest)) 
 	}
 }
 
-// after has a member join first, and the change made to its next heartbeat.
+// consumerBeatAfter has a member join first, and the change made to its next heartbeat.
 func consumerBeatAfter(change func(w *world, r *kmsg.ConsumerGroupHeartbeatRequest)) func(*world, int16) kmsg.Request {
 	return consumerBeat(func(w *world, r *kmsg.ConsumerGroupHeartbeatRequest) {
 		r.InstanceID = kmsg.StringPtr("instance")

@@ -370,7 +370,7 @@ func (f *faults) read(topic string, offset int64) error {
 	return err
 }
 
-// spoil prepares a topic of ten remote segments and another one beside it.
+// prepare makes a topic of ten remote segments and another one beside it.
 func (f *faults) prepare() []string {
 	for _, topic := range []string{"hurt", "well"} {
 		f.create(topic, 1, small(11_200))

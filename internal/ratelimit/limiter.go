@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// burstSeconds is the largest burst after an idle period, in seconds' worth of the rate. It also determines Slice.
+	// burstSeconds is the largest burst after an idle period, in seconds' worth of the rate. It also determines BurstBytes.
 	burstSeconds = 0.1
 	// timerMaxSeconds caps a timer, so that a very long wait does not overflow a time.Duration.
 	timerMaxSeconds = 3600
@@ -79,7 +79,7 @@ func (l *Limiter) burstBytesLocked() int64 {
 	return int64(math.Ceil(l.rate * burstSeconds))
 }
 
-// TakeUpToBurst queues a request for up to maxBytes. When it begins, it is granted no more than Slice bytes.
+// TakeUpToBurst queues a request for up to maxBytes. When it begins, it is granted no more than BurstBytes.
 func (l *Limiter) TakeUpToBurst(maxBytes int64) *Turn { return l.enqueue(maxBytes, true) }
 
 func (l *Limiter) enqueue(bytes int64, capAtBurst bool) *Turn {

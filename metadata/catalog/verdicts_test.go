@@ -29,7 +29,7 @@ func started(n int, base, end cluster.Offset) StartedEvent {
 	return StartedEvent{LeaderEpoch: 3, DeadlineMs: 120, Span: span(n, base, end)}
 }
 
-// object is as close to every bound of checkObject as it may be.
+// object is as close to every bound of CheckObject as it may be.
 func object(change func(*request.ObjectSummary)) request.ObjectSummary {
 	o := request.ObjectSummary{
 		ObjectBytes: 30, SegmentBytes: 20, IndexPosition: 20, IndexBytes: 6, FooterBytes: 4, MaxTimestamp: -1, FirstEpoch: 2, LastEpoch: 3,

@@ -155,7 +155,7 @@ func (i *Image) ControllerEpoch() cluster.ControllerEpoch { return i.meta.Contro
 func (i *Image) NextProducerID() cluster.ProducerID { return i.meta.NextProducerID }
 
 // Features returns the finalised feature levels in their stored form, in which 0 means disabled. transaction.version is stored
-// differently; use Transactions to read it.
+// differently; use TransactionVersion to read it.
 func (i *Image) Features() map[string]cluster.FeatureLevel { return i.meta.Features }
 
 // Topic finds a visible topic by name.

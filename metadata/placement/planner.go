@@ -66,7 +66,7 @@ func (pl *Planner) SetTopicLookup(lookUp func(topic string) [][]cluster.BrokerID
 // SetCapacity sets the brokers' replica limits. The planner updates capacity as it places replicas.
 func (pl *Planner) SetCapacity(capacity Capacity) { pl.room = capacity }
 
-// ExcludeBroker keeps Grow and Resize from adding replicas to a broker.
+// ExcludeBroker keeps Grow and ChangeReplicationFactor from adding replicas to a broker.
 func (pl *Planner) ExcludeBroker(id cluster.BrokerID) {
 	if m := pl.byID[id]; m != nil {
 		m.closed = true

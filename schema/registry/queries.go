@@ -32,7 +32,7 @@ func (s *State) Versions(subject string, includeDeleted bool) ([]Version, error)
 	return nil, subjectNotFoundError(subject)
 }
 
-// Version returns a version by its number, or the Latest.
+// Version returns a version by its number, or the highest for LatestVersion.
 func (s *State) Version(subject string, number int, includeDeleted bool) (Version, error) {
 	if at, found := s.versionIndex(subject, number); found && (includeDeleted || !s.subjects[subject][at].Deleted) {
 		return *s.subjects[subject][at], nil

@@ -36,7 +36,7 @@ func (p *planner) unrecoveredSettings() (s savedSettings) {
 		for id, saved := range l.Snapshot.GroupConfigs {
 			s.addConfigs(id, saved, p.img.GroupConfig(id), l.settled)
 		}
-		found := exclusionSet{} // added to taken only afterwards, since a user's credential rows share one Exclusion
+		found := exclusionSet{} // added to taken only afterwards, since a user's credential rows share one RecoveryExclusion
 		lacks := func(m image.RecoveryExclusion) bool {
 			found[m] = true
 			return !taken[m] && !l.settled[m]

@@ -17,7 +17,7 @@ import (
 )
 
 // storedPartition describes a partition's objects that are in the store but not in the catalog. The repair
-// at startup and `tier recover` both fill it in, and then call buildChain.
+// at startup and `tier recover` both fill it in, and then call buildSegmentChain.
 type storedPartition struct {
 	tp      cluster.TopicPartition
 	summary catalog.Summary

@@ -11,7 +11,7 @@ import (
 )
 
 // UpgradeFromClassic handles a KIP-848 heartbeat for a classic group. If the heartbeat is a
-// join and the policy allows it, Upgrade returns a KIP-848 group built from the
+// join and the policy allows it, it returns a KIP-848 group built from the
 // classic members' subscriptions and assignments. old is then dead, and its
 // waiting members must rejoin. Otherwise the group is nil, the reply has the
 // reason, and old is unchanged.

@@ -12,8 +12,8 @@
 //
 // Goroutines: none. Range may start a load of disk.ReadAhead.
 //
-// Concurrency: one writer at a time calls OpenFile, Append, Seal, Truncate, WriteIndexes,
-// Recover, Rename and Close of a Segment; lookups may run beside it. mu is held over no
+// Concurrency: one writer at a time calls OpenFile, Write, PublishBatches, Seal, TruncateFiles, WriteIndexes,
+// Recover, RenameFiles and Close of a Segment; lookups may run beside it. mu is held over no
 // I/O. A second lock is held while VerifyMaxTimestamp reads the file.
 //
 // Errors: *CorruptError with file, position and cause; disk errors wrapped.

@@ -2,7 +2,7 @@ package metrics
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// collector calls collect at each scrape. Creating one reads nothing, so Reference can
+// collector calls collect at each scrape. Creating one reads nothing, so ReferenceMarkdown can
 // list the metrics without running components.
 type collector struct {
 	descs   []*prometheus.Desc
