@@ -200,7 +200,7 @@ func splitCells(line string, separator rune) []string {
 func parseRow(line string) (offsetsFileEntry, error) {
 	var failed error
 	for _, separator := range separators {
-		if !strings.ContainsAny(line, "0123456789") || separator == ':' && strings.ContainsAny(line, ", ") || separator == ' ' && strings.ContainsAny(line, ",;\t|:") {
+		if !strings.ContainsAny(line, "0123456789") || mayBePunctuation(separator, line) {
 			continue // do not split what may be a title line, such as one with the time 12:30:00
 		}
 		cells := splitCells(line, separator)
@@ -216,6 +216,18 @@ func parseRow(line string) (offsetsFileEntry, error) {
 		}
 	}
 	return offsetsFileEntry{}, cmp.Or(failed, errors.New("want TOPIC,PARTITION,OFFSET or GROUP,TOPIC,PARTITION,OFFSET, or a header row with these names at the top"))
+}
+
+// mayBePunctuation reports whether a colon or a space may be part of the line's text, because the line has other
+// separators too.
+func mayBePunctuation(separator rune, line string) bool {
+	switch separator {
+	case ':':
+		return strings.ContainsAny(line, ", ")
+	case ' ':
+		return strings.ContainsAny(line, ",;\t|:")
+	}
+	return false
 }
 
 // tableHeader holds the index of each column. group is -1 if there is none.

@@ -105,7 +105,9 @@ func (c PartitionFilter) OpenTxns(ctx context.Context, conn *client.Connection) 
 	}
 	chosen := kadm.TopicsSet{}
 	meta.Topics.EachPartition(func(p kadm.PartitionDetail) {
-		if p.Topic == cluster.TransactionsTopic || c.Partition >= 0 && p.Partition != c.Partition || c.Leader >= 0 && p.Leader != c.Leader {
+		otherPartition := c.Partition >= 0 && p.Partition != c.Partition
+		otherLeader := c.Leader >= 0 && p.Leader != c.Leader
+		if p.Topic == cluster.TransactionsTopic || otherPartition || otherLeader {
 			return
 		}
 		chosen.Add(p.Topic, p.Partition)

@@ -189,7 +189,7 @@ func (s *Server) limitRequests(next http.Handler) http.Handler {
 // addresses.
 func (s *Server) Listen(address string) (string, error) {
 	u, err := url.Parse(address)
-	if err != nil || u.Scheme != "http" && (u.Scheme != "https" || s.keys == nil) || u.Port() == "" || u.Path != "" && u.Path != "/" {
+	if err != nil || !s.canListenAt(u) {
 		return "", fmt.Errorf("%w: %q", ErrAddress, address)
 	}
 	port, err := strconv.Atoi(u.Port())
@@ -209,6 +209,12 @@ func (s *Server) Listen(address string) (string, error) {
 	s.listeners = append(s.listeners, bound...)
 	s.mu.Unlock()
 	return u.Scheme + "://" + net.JoinHostPort(u.Hostname(), strconv.Itoa(got)), nil
+}
+
+func (s *Server) canListenAt(u *url.URL) bool {
+	schemeServed := u.Scheme == "http" || (u.Scheme == "https" && s.keys != nil)
+	atRoot := u.Path == "" || u.Path == "/"
+	return schemeServed && u.Port() != "" && atRoot
 }
 
 // Serve starts to serve the listeners in the background.

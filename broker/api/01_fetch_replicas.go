@@ -31,8 +31,15 @@ func replicaFetchRefusalCode(p *image.Partition, id cluster.BrokerID) int16 {
 // records already read. A consumer that Metadata responses already route to its own zone is not redirected.
 func (f *fetchState) redirectToRack(p *fetchPartition) bool {
 	self, r := &f.h.cfg.Broker, &p.result
-	if !self.RackAwareReads || f.req.Rack == "" || f.req.Rack == self.Rack ||
-		p.image.Leader != cluster.BrokerID(self.NodeID) || p.read.Offset > r.HighWatermark || f.call.from.Steered && p.topic.Bucket() {
+	inOtherRack := f.req.Rack != "" && f.req.Rack != self.Rack
+	if !self.RackAwareReads || !inOtherRack {
+		return false
+	}
+	leads := p.image.Leader == cluster.BrokerID(self.NodeID)
+	if !leads || p.read.Offset > r.HighWatermark {
+		return false
+	}
+	if routedByMetadata := f.call.from.Steered && p.topic.Bucket(); routedByMetadata {
 		return false
 	}
 	for _, id := range p.image.ISR {

@@ -380,7 +380,10 @@ func (s *shard) runEvent(st partition.LogState, now time.Time, run func()) {
 		tx.err = fmt.Errorf("%w: %d bytes, max.message.bytes %d", ErrTooLarge, tx.bytes, st.MaxMessageBytes)
 	}
 	count := s.collector.builder.Count()
-	if tx.err == nil && count > 0 && len(tx.records) > 0 && (tx.producer != s.collector.producer || s.collector.bytes+tx.bytes > st.MaxMessageBytes || count+len(tx.records) > limits.BatchRecords) {
+	addsRecords := tx.err == nil && len(tx.records) > 0
+	otherProducer := tx.producer != s.collector.producer
+	overflows := s.collector.bytes+tx.bytes > st.MaxMessageBytes || count+len(tx.records) > limits.BatchRecords
+	if addsRecords && count > 0 && (otherProducer || overflows) {
 		if err := s.appendCollectedBatch(st, mark); err != nil {
 			tx.err = errors.Join(tx.err, err) // the event read records whose append failed
 		}

@@ -97,8 +97,12 @@ func (s *Leadership) checkReplicasInSync() (bool, []string) {
 	for replica := range s.cfg.Replicas {
 		tp := replica.TopicPartition()
 		_, p, ok := img.Partition(tp)
-		if ok && p.Leader != cluster.NoBroker && slices.Contains(p.Replicas, self) && !slices.Contains(p.ISR, self) &&
-			!slices.Contains(p.Adding, self) && replica.Status().Offline == nil {
+		if !ok || p.Leader == cluster.NoBroker {
+			continue
+		}
+		outOfSync := slices.Contains(p.Replicas, self) && !slices.Contains(p.ISR, self)
+		beingAdded := slices.Contains(p.Adding, self)
+		if outOfSync && !beingAdded && replica.Status().Offline == nil {
 			behind++
 			example = fmt.Sprintf("%s-%d", replica.Topic(), tp.Partition)
 		}

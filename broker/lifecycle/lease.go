@@ -70,11 +70,16 @@ func (s lease) extendedByPeerConfirmations(asked time.Time, vouching []cluster.B
 
 // rulesOutLeaderChange reports whether no other replica can have become p's leader unnoticed by self.
 func (s lease) rulesOutLeaderChange(img *image.Image, p *image.Partition, self cluster.BrokerID, now time.Time) bool {
-	return now.Before(s.until) || !slices.ContainsFunc(p.Replicas, func(id cluster.BrokerID) bool {
+	if now.Before(s.until) {
+		return true
+	}
+	mayHaveTakenOver := func(id cluster.BrokerID) bool {
 		b, ok := img.Broker(id)
-		electable := ok && !b.Fenced || slices.Contains(p.ISR, id) || slices.Contains(p.ELR, id)
+		unfenced := ok && !b.Fenced
+		electable := unfenced || slices.Contains(p.ISR, id) || slices.Contains(p.ELR, id)
 		return id != self && electable && !now.Before(s.noTakeoverUntil[id])
-	})
+	}
+	return !slices.ContainsFunc(p.Replicas, mayHaveTakenOver)
 }
 
 // lapsed reports whether another unfenced broker may have taken over partitions unnoticed by self.

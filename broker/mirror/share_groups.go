@@ -57,10 +57,12 @@ func (g ShareGroup) notes(here Destination) []finding.Finding {
 // isMoved reports whether a group starts here where it does at the source. A later start proves nothing: workers that
 // joined here without a move may have skipped records.
 func isMoved(source []Queue, starts map[int32]int64) bool {
-	return len(starts) > 0 && !slices.ContainsFunc(source, func(q Queue) bool {
+	mayDiffer := func(q Queue) bool {
 		start, ok := starts[q.Partition]
-		return q.Unread || (q.Start >= 0 && (!ok || start != q.Start))
-	})
+		sameStart := ok && start == q.Start
+		return q.Unread || (q.Start >= 0 && !sameStart)
+	}
+	return len(starts) > 0 && !slices.ContainsFunc(source, mayDiffer)
 }
 
 func unfinishedText(topic string, queues []Queue) string {

@@ -102,7 +102,9 @@ type States map[Partition]PartitionState
 
 // Follows reports whether t is still a copy of the source's topic of the same name.
 func (t Topic) Follows(s SourceTopic) bool {
-	return t.Stopped == "" && len(s.Partitions) >= len(t.Leaders) && (t.SourceID.IsZero() || s.ID.IsZero() || t.SourceID == s.ID)
+	shrunk := len(s.Partitions) < len(t.Leaders)
+	recreated := !t.SourceID.IsZero() && !s.ID.IsZero() && t.SourceID != s.ID
+	return t.Stopped == "" && !shrunk && !recreated
 }
 
 // SyncDue reports whether mirror.synced.ms should be refreshed.

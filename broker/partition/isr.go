@@ -251,7 +251,11 @@ func (s *isrTracker) proposalFailed(leader cluster.LeaderEpoch, partition cluste
 func (s *isrTracker) followerBehindLogStart(start cluster.Offset, elr []cluster.BrokerID, eligible isrEligibleFunc) (cluster.BrokerID, bool) {
 	for i := range s.followers {
 		f := &s.followers[i]
-		if f.start < start && (f.countsForHighWatermark() || slices.Contains(elr, f.id) || f.hasFetched && eligible(f.id, f.epoch)) {
+		if f.start >= start {
+			continue
+		}
+		electable := f.countsForHighWatermark() || slices.Contains(elr, f.id)
+		if electable || (f.hasFetched && eligible(f.id, f.epoch)) {
 			return f.id, true
 		}
 	}

@@ -45,9 +45,11 @@ func (p *Partition) enterRole(l Leadership) (elected *role) {
 	old := p.role.Load()
 	same := l.LeaderEpoch == old.LeaderEpoch
 	continues := old.leading && l.Mirror == old.Mirror
+	follows := l.Leader != p.cfg.Self && l.Leader != cluster.NoBroker
+	sameMode := l.Mirror == old.Mirror && l.Bucket == old.Bucket
 	switch {
 	case l.LeaderEpoch < old.LeaderEpoch, same && l.PartitionEpoch < old.PartitionEpoch:
-	case same && l.Leader == old.Leader && l.Leader != p.cfg.Self && l.Leader != cluster.NoBroker && l.Mirror == old.Mirror && l.Bucket == old.Bucket:
+	case same && follows && l.Leader == old.Leader && sameMode:
 		p.publishRole(&role{Leadership: l}) // the ISR is of no concern to a follower's waiters and periodic tasks
 	case l.Leader != p.cfg.Self:
 		p.setRole(&role{Leadership: l}, old.leading)

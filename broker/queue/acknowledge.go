@@ -37,8 +37,10 @@ type Ack struct {
 // AppendAcks validates one acknowledged range of a request and appends it to acks. last is inclusive. types holds either one
 // type for the whole range or one per offset. It fails with ErrMalformedAcks.
 func AppendAcks(acks []Ack, first, last int64, types []int8, mayRenew bool) ([]Ack, error) {
-	if first < 0 || last < first || last == math.MaxInt64 || len(types) != 1 && int64(len(types)) != last-first+1 ||
-		len(acks) > 0 && cluster.Offset(first) < acks[len(acks)-1].End {
+	rangeValid := first >= 0 && last >= first && last != math.MaxInt64
+	typesFitRange := len(types) == 1 || int64(len(types)) == last-first+1
+	ascending := len(acks) == 0 || cluster.Offset(first) >= acks[len(acks)-1].End
+	if !rangeValid || !typesFitRange || !ascending {
 		return nil, ErrMalformedAcks
 	}
 	for i, number := range types {

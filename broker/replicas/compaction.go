@@ -430,8 +430,11 @@ func (c *Compaction) compactOne(ctx context.Context, r *replica, b compactionBud
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	delete(c.mu.busy, r.TopicPartition())
-	if _, stuck := c.mu.stuck[r.TopicPartition()]; !stuck && !errors.Is(err, errCompactionOverdue) &&
-		(result.NoRoom > 0 || err != nil || result.Records == 0 && result.SegmentsBefore == 0) {
+	if _, stuck := c.mu.stuck[r.TopicPartition()]; stuck || errors.Is(err, errCompactionOverdue) {
+		return
+	}
+	noProgress := result.Records == 0 && result.SegmentsBefore == 0
+	if result.NoRoom > 0 || err != nil || noProgress {
 		c.mu.later[r.TopicPartition()] = c.now().Add(max(compactRetryDelay, b.backoff))
 	}
 }

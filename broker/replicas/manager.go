@@ -355,7 +355,11 @@ func (m *Manager) notReadyReasons(isShortage func(error) bool) (unopened []findi
 	toLead := 0
 	for tp, r := range m.hosted.all() {
 		t, want, ok := img.Partition(tp)
-		if !ok || t.Hold == cluster.HoldOffline || want.Leader != m.self && !(want.Leader == cluster.NoBroker && len(want.Replicas) == 1 && !img.Clustered()) {
+		if !ok || t.Hold == cluster.HoldOffline {
+			continue
+		}
+		leaderlessOnLoneBroker := want.Leader == cluster.NoBroker && len(want.Replicas) == 1 && !img.Clustered()
+		if want.Leader != m.self && !leaderlessOnLoneBroker {
 			continue // not this broker's to lead; a lone broker also waits for its leaderless partitions
 		}
 		if r.dir.offlineErr() != nil {

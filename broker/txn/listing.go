@@ -19,10 +19,13 @@ type Filter struct {
 
 // Matches reports whether an id passes every part of the filter.
 func (f Filter) Matches(id string, m Metadata, now time.Time) bool {
-	return (f.States == nil || f.States[m.State]) &&
-		(f.ProducerIDs == nil || f.ProducerIDs[m.Producer.ID]) &&
-		(f.OlderThanMs == nil || now.UnixMilli()-m.StartMs > *f.OlderThanMs) &&
-		(f.Pattern == nil || f.Pattern.MatchString(id))
+	stateMatches := f.States == nil || f.States[m.State]
+	producerMatches := f.ProducerIDs == nil || f.ProducerIDs[m.Producer.ID]
+	oldEnough := f.OlderThanMs == nil || now.UnixMilli()-m.StartMs > *f.OlderThanMs
+	if !stateMatches || !producerMatches || !oldEnough {
+		return false
+	}
+	return f.Pattern == nil || f.Pattern.MatchString(id)
 }
 
 // Listing is one transactional id as ListTransactions shows it.

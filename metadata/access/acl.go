@@ -161,24 +161,35 @@ func (f Filter) Known() bool {
 
 // Exact reports whether the filter leaves no field open, and so selects only f.ACL.
 func (f Filter) Exact() bool {
-	return !f.AnyName && !f.AnyPrincipal && !f.AnyHost && f.Resource != AnyResource &&
-		(f.Pattern == Literal || f.Pattern == Prefixed) && f.Operation != AnyOperation && f.Permission != AnyPermission
+	exactClient := !f.AnyPrincipal && !f.AnyHost
+	exactRight := f.Operation != AnyOperation && f.Permission != AnyPermission
+	return f.exactPattern() && exactClient && exactRight
+}
+
+// exactPattern reports whether the filter selects the ACLs of only one resource pattern.
+func (f Filter) exactPattern() bool {
+	return f.Resource != AnyResource && !f.AnyName && (f.Pattern == Literal || f.Pattern == Prefixed)
 }
 
 // Matches reports whether the filter selects an ACL.
 func (f Filter) Matches(a ACL) bool {
-	named := f.AnyName || f.Name == a.Name || f.Pattern == Match && a.Covers(f.Name)
-	return named && (f.Resource == AnyResource || f.Resource == a.Resource) &&
-		(f.Pattern == AnyPattern || f.Pattern == Match || f.Pattern == a.Pattern) &&
-		(f.AnyPrincipal || f.Principal == a.Principal) && (f.AnyHost || f.Host == a.Host) &&
-		(f.Operation == AnyOperation || f.Operation == a.Operation) &&
-		(f.Permission == AnyPermission || f.Permission == a.Permission)
+	nameMatches := f.AnyName || f.Name == a.Name || (f.Pattern == Match && a.Covers(f.Name))
+	typeMatches := f.Resource == AnyResource || f.Resource == a.Resource
+	patternMatches := f.Pattern == AnyPattern || f.Pattern == Match || f.Pattern == a.Pattern
+	if !nameMatches || !typeMatches || !patternMatches {
+		return false
+	}
+	principalMatches := f.AnyPrincipal || f.Principal == a.Principal
+	hostMatches := f.AnyHost || f.Host == a.Host
+	operationMatches := f.Operation == AnyOperation || f.Operation == a.Operation
+	permissionMatches := f.Permission == AnyPermission || f.Permission == a.Permission
+	return principalMatches && hostMatches && operationMatches && permissionMatches
 }
 
 // Find returns the ACLs that match f. If f names an exact resource pattern, Find avoids scanning the whole table.
 func (t Tables) Find(f Filter) (found []ACL) {
 	var prefix []byte
-	if f.Resource != AnyResource && !f.AnyName && (f.Pattern == Literal || f.Pattern == Prefixed) {
+	if f.exactPattern() {
 		prefix = patternKey(f.Resource, f.Pattern, f.Name)
 		if !f.AnyPrincipal {
 			prefix = varint.String(prefix, f.Principal)

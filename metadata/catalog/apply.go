@@ -208,15 +208,24 @@ func checkPublishable(ctx Context, s Segment, epoch cluster.LeaderEpoch) error {
 
 // CheckObject returns an error if the summary's values are impossible for an object that was completely uploaded by that epoch.
 func CheckObject(id cluster.SegmentID, o request.ObjectSummary, epoch cluster.LeaderEpoch) error {
-	ok := o.SegmentBytes > 0 && o.IndexPosition >= o.SegmentBytes && o.IndexBytes >= 0 && o.FooterBytes >= 0 &&
-		o.IndexPosition <= o.ObjectBytes && o.IndexBytes <= o.ObjectBytes-o.IndexPosition &&
-		o.FooterBytes <= o.ObjectBytes-o.IndexPosition-o.IndexBytes &&
-		o.RecordCount >= 0 && o.MaxTimestamp >= -1 && o.FirstEpoch <= o.LastEpoch &&
-		(o.LastEpoch <= epoch || planted.On(planted.PublishUnderOldEpoch) || planted.On(planted.SwapByDeposedLeader))
-	if !ok {
+	recordsPossible := o.RecordCount >= 0 && o.MaxTimestamp >= -1 && o.FirstEpoch <= o.LastEpoch
+	epochAllowed := o.LastEpoch <= epoch ||
+		planted.On(planted.PublishUnderOldEpoch) || planted.On(planted.SwapByDeposedLeader)
+	if !sectionsFit(o) || !recordsPossible || !epochAllowed {
 		return request.Refuse(request.ErrInvalidRequest, "segment %s: the object's summary contradicts itself", id)
 	}
 	return nil
+}
+
+// sectionsFit reports whether the segment, the index and the footer fit in the object, in that order.
+func sectionsFit(o request.ObjectSummary) bool {
+	sizesValid := o.SegmentBytes > 0 && o.IndexBytes >= 0 && o.FooterBytes >= 0
+	indexPositionValid := o.IndexPosition >= o.SegmentBytes && o.IndexPosition <= o.ObjectBytes
+	if !sizesValid || !indexPositionValid {
+		return false
+	}
+	room := o.ObjectBytes - o.IndexPosition
+	return o.IndexBytes <= room && o.FooterBytes <= room-o.IndexBytes
 }
 
 func applyUploadAbandoned(ctx Context, sum Summary, r Reader, ev AbandonedEvent) (Edit, error) {

@@ -17,5 +17,7 @@ func (s Segment) CanBeRepairedBy(o request.ObjectSummary, logStart cluster.Offse
 	was := s.Object
 	whole := o.SegmentBytes == was.SegmentBytes && o.RecordCount == was.RecordCount && o.FirstEpoch == was.FirstEpoch && o.MaxTimestamp == was.MaxTimestamp
 	rest := s.Base < logStart && o.RecordCount < was.RecordCount && o.RecordCount >= int64(s.End-logStart) && o.FirstEpoch >= was.FirstEpoch
-	return s.Repairable() && !o.Rewritten && !o.Imported && o.LastEpoch == was.LastEpoch && (whole || rest)
+	asProduced := !o.Rewritten && !o.Imported
+	sameRecords := o.LastEpoch == was.LastEpoch && (whole || rest)
+	return s.Repairable() && asProduced && sameRecords
 }

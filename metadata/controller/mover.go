@@ -166,7 +166,9 @@ func (c *Controller) moveReplicas() {
 	c.trackBrokerOutages()
 	m, auto := c.img.Movement(), c.autoRebalanceConfig()
 	leaving := c.leavingBrokers(auto)
-	if c.dirty || !auto.Enabled && !m.Rebalancing && len(leaving)+len(m.Moving) == 0 && m.Rate == 0 || c.img.MovementUnsupportedReason() != "" {
+	mayStartMoves := auto.Enabled || m.Rebalancing || len(leaving) > 0
+	idle := !mayStartMoves && len(m.Moving) == 0 && m.Rate == 0
+	if c.dirty || idle || c.img.MovementUnsupportedReason() != "" {
 		return
 	}
 	m.Balanced = filter(m.Balanced, func(id cluster.BrokerID) bool { return c.img.AcceptsNewReplicas(id) && !slices.Contains(leaving, id) })

@@ -30,8 +30,10 @@ func ValidateTopicName(name string) error {
 	}
 	for i := range len(name) {
 		ch := name[i]
-		legal := ch >= 'a' && ch <= 'z' || ch >= 'A' && ch <= 'Z' || ch >= '0' && ch <= '9' || ch == '.' || ch == '_' || ch == '-'
-		if !legal {
+		letter := (ch >= 'a' && ch <= 'z') || (ch >= 'A' && ch <= 'Z')
+		digit := ch >= '0' && ch <= '9'
+		separator := ch == '.' || ch == '_' || ch == '-'
+		if !letter && !digit && !separator {
 			return bad("'" + name + "' contains one or more characters other than ASCII alphanumerics, '.', '_' and '-'")
 		}
 	}

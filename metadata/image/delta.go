@@ -87,8 +87,10 @@ func DiffOfTopics(from, to *Image, ids map[cluster.TopicID]bool) *Delta {
 	d.Groups = diffGroups(from, to)
 	d.Access = access.Diff(from.access, to.access)
 	a, b := from.meta, to.meta
-	d.Meta = a.ClusterID != b.ClusterID || a.Controller != b.Controller || a.ControllerEpoch != b.ControllerEpoch || a.Recovering != b.Recovering ||
-		!maps.Equal(a.Features, b.Features) || !reflect.DeepEqual(from.nodes, to.nodes) || !from.movement.Equal(to.movement)
+	clusterChanged := a.ClusterID != b.ClusterID || a.Recovering != b.Recovering || !maps.Equal(a.Features, b.Features)
+	controllerChanged := a.Controller != b.Controller || a.ControllerEpoch != b.ControllerEpoch
+	d.Meta = clusterChanged || controllerChanged ||
+		!reflect.DeepEqual(from.nodes, to.nodes) || !from.movement.Equal(to.movement)
 	for _, m := range []map[cluster.TopicID]*pendingTopic{from.pending, to.pending} {
 		for id := range m {
 			if from.pending[id] != to.pending[id] {

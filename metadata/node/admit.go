@@ -227,7 +227,9 @@ func (n *Node) addMember(ctx context.Context, self, joiner *nodeInfo) error {
 		old, registered := n.Image().Node(r.ID)
 		// Keep an operator's demotion. A configured voter that returns after being removed and unregistered also counts as
 		// demoted, although its registration no longer exists to say so.
-		r.Demoted = old.Demoted || !registered && !member && r.ID == joiner.Node.ID && joiner.Returning && joiner.isConfiguredVoter()
+		unknownJoiner := r.ID == joiner.Node.ID && !registered && !member
+		removedVoter := unknownJoiner && joiner.Returning && joiner.isConfiguredVoter()
+		r.Demoted = old.Demoted || removedVoter
 		if err := n.registerNode(ctx, r); err != nil {
 			return err
 		}

@@ -110,8 +110,10 @@ func (s controllerSuccessorSelector) couldLead(o quorumView) bool {
 	}
 	strands := slices.ContainsFunc(s.others, func(p quorumView) bool { return p.Node != o.Node && !slices.Contains(o.Reached, p.Node) })
 	well := o.Condition == cluster.Healthy || o.Condition == cluster.Degraded && s.longHang
-	return s.voters[o.Node] != "" && 2*votes > len(s.voters) && well && !o.Retiring && (s.diskFailing || !strands) &&
-		o.Leader == s.own.Node && o.Term == s.own.Term
+	electable := s.voters[o.Node] != "" && 2*votes > len(s.voters)
+	suitable := well && !o.Retiring && (s.diskFailing || !strands)
+	followsThisNode := o.Leader == s.own.Node && o.Term == s.own.Term
+	return electable && suitable && followsThisNode
 }
 
 // countNodesReaching counts the nodes, other than the controller, that can connect to a node.

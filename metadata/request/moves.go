@@ -60,11 +60,14 @@ func (m Movement) IsDrained(id cluster.BrokerID) bool { return slices.Contains(m
 
 // Equal compares all fields. An empty list equals nil.
 func (m Movement) Equal(o Movement) bool {
-	return m.Rebalancing == o.Rebalancing && m.Rate == o.Rate && m.Voters == o.Voters && slices.Equal(m.Drained, o.Drained) &&
-		slices.Equal(m.Balanced, o.Balanced) && slices.Equal(m.Cordoned, o.Cordoned) &&
-		slices.EqualFunc(m.Moving, o.Moving, func(a, b Move) bool {
-			return a.Partition == b.Partition && slices.Equal(a.From, b.From) && slices.Equal(a.To, b.To)
-		})
+	sameRebalance := m.Rebalancing == o.Rebalancing && slices.Equal(m.Balanced, o.Balanced)
+	sameDrains := m.Voters == o.Voters && slices.Equal(m.Drained, o.Drained)
+	sameMoves := m.Rate == o.Rate && slices.EqualFunc(m.Moving, o.Moving, Move.equal)
+	return sameRebalance && sameDrains && sameMoves && slices.Equal(m.Cordoned, o.Cordoned)
+}
+
+func (m Move) equal(o Move) bool {
+	return m.Partition == o.Partition && slices.Equal(m.From, o.From) && slices.Equal(m.To, o.To)
 }
 
 // Move is a reassignment. Both lists begin with the preferred leader.

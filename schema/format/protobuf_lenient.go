@@ -30,7 +30,7 @@ func relaxForLinking(parsed parser.Result, fileSerial int) (restore func(), err 
 			for _, f := range d.Field {
 				node, plain := parsed.FieldNode(f).(*ast.FieldNode)
 				proto2 := file.GetSyntax() == ""
-				if taken[f.GetNumber()] || plain && (proto2 && f.OneofIndex == nil && !node.Label.IsPresent() || !proto2 && node.Label.Required) {
+				if taken[f.GetNumber()] || (plain && hasWrongLabel(f, node, proto2)) {
 					err = errors.New("a field has a wrong number or label")
 				}
 				taken[f.GetNumber()] = true
@@ -52,6 +52,14 @@ func relaxForLinking(parsed parser.Result, fileSerial int) (restore func(), err 
 			d.Name = name
 		}
 	}, err
+}
+
+// hasWrongLabel reports whether a proto2 field outside a oneof has no label, or a field of a later syntax is required.
+func hasWrongLabel(f *descriptorpb.FieldDescriptorProto, node *ast.FieldNode, proto2 bool) bool {
+	if proto2 {
+		return f.OneofIndex == nil && !node.Label.IsPresent()
+	}
+	return node.Label.Required
 }
 
 type hasOptions interface {

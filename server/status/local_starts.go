@@ -45,8 +45,10 @@ func (r *Reporter) WithLocalLogStartOffsets(ctx context.Context, req request.Req
 		changes := func(key string) bool {
 			return slices.ContainsFunc(a.Ops, func(op request.ConfigOp) bool { return op.Key == key })
 		}
-		if changes("remote.log.delete.on.disable") || t.Tiered && changes(image.RemoteStorageEnableKey) ||
-			!t.Tiered && (a.Replace || changes(image.RemoteStorageEnableKey)) && r.hasRemoteSegments(t) {
+		changesTiering := changes(image.RemoteStorageEnableKey)
+		mayDisable := changes("remote.log.delete.on.disable") || (t.Tiered && changesTiering)
+		mayEnable := !t.Tiered && (a.Replace || changesTiering)
+		if mayDisable || (mayEnable && r.hasRemoteSegments(t)) {
 			asking.Go(func() { alter.Resources[i].LocalStarts = r.gatherLocalLogStartOffsets(ctx, img, t) })
 		}
 	}

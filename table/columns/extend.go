@@ -128,9 +128,12 @@ func (e *layoutExtender) adaptColumnsUntilTypeFits(columns []*column, t, enclosi
 	columns = candidateColumns(columns, t)
 	for i, c := range columns {
 		// Keep the column's type fixed if widening it would divert values that so far went to a later column of the same field.
-		fixed := (c.kind.numeric() || c.kind >= kindList) && e.spend(len(columns), 0) && slices.ContainsFunc(columns[i+1:], func(later *column) bool {
-			return later.Further && (later.kind == c.kind || later.kind.numeric() && c.kind.numeric())
-		})
+		competes := func(later *column) bool {
+			bothNumeric := later.kind.numeric() && c.kind.numeric()
+			return later.Further && (later.kind == c.kind || bothNumeric)
+		}
+		numberOrCollection := c.kind.numeric() || c.kind >= kindList
+		fixed := numberOrCollection && e.spend(len(columns), 0) && slices.ContainsFunc(columns[i+1:], competes)
 		if e.adaptColumn(c, t, enclosingUnion, fixed) {
 			return true
 		}
@@ -181,7 +184,15 @@ func (e *layoutExtender) completeLabel(c *column, t, enclosingUnion *node, keepT
 		}
 		c.Text = c.kind.String()
 	}
-	if keepType || !t.named() || c.acceptsAvroName(t, enclosingUnion) || slices.Contains(c.Avro, t.name) || c.kind != t.kind && c.kind != kindJSON || c.Avro != nil && !c.mayBeRenamedTo(t) {
+	if keepType || !t.named() {
+		return
+	}
+	nameKnown := c.acceptsAvroName(t, enclosingUnion) || slices.Contains(c.Avro, t.name)
+	kindFits := c.kind == t.kind || c.kind == kindJSON
+	if nameKnown || !kindFits {
+		return
+	}
+	if c.Avro != nil && !c.mayBeRenamedTo(t) {
 		return
 	}
 	for _, b := range enclosingUnion.branches() {
@@ -240,7 +251,12 @@ func (e *layoutExtender) newColumn(parent *column, name string, l label, t *node
 
 // storesAsJSONText reports whether a new column would hold the values of t as JSON text.
 func (e *layoutExtender) storesAsJSONText(c *column, t *node) bool {
-	return t.kind == kindJSON || t.kind >= kindStruct && (len(t.fields) == 0 || slices.Contains(e.path, t) || len(e.path) >= columnDepthMax || c.ID >= columnsMax)
+	if t.kind < kindStruct {
+		return t.kind == kindJSON
+	}
+	recursive := slices.Contains(e.path, t)
+	atLimit := len(e.path) >= columnDepthMax || c.ID >= columnsMax
+	return len(t.fields) == 0 || recursive || atLimit
 }
 
 // setColumnType gives a column the type for t.

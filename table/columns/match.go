@@ -22,11 +22,19 @@ func (l *Layout) hasTopLevelColumns(t, root *node) bool {
 // columnsOf returns the columns that store field s. If there are none, it uses a column that a user renamed to s's name.
 func (c *column) columnsOf(s source, record *node) []*column {
 	child := c.byLowerName[strings.ToLower(s.Field)]
-	if c.byField[s] == nil && !s.Own && child != nil && child.Name == s.Field && !child.Own && !child.Further &&
-		!strings.HasPrefix(child.Doc, columnCommentPrefix) && !slices.ContainsFunc(record.fields, func(f field) bool { return f.name == child.Field }) {
+	if c.byField[s] == nil && !s.Own && child != nil && child.renamedByUserTo(s.Field, record) {
 		s = child.source
 	}
 	return c.byField[s]
+}
+
+// renamedByUserTo reports whether a user gave the column this name, and record no longer has the column's field.
+func (c *column) renamedByUserTo(name string, record *node) bool {
+	namedByWriter := c.Own || c.Further || strings.HasPrefix(c.Doc, columnCommentPrefix)
+	if c.Name != name || namedByWriter {
+		return false
+	}
+	return !slices.ContainsFunc(record.fields, func(f field) bool { return f.name == c.Field })
 }
 
 // candidateColumns returns columns in the order in which to try them for type t. A column that was created for t comes first.
@@ -77,8 +85,18 @@ func (c *column) holdsAllValuesOf(t *node) bool {
 	if decimal, ok := c.Type.(iceberg.DecimalType); ok {
 		return t.kind == kindDecimal && decimal.Scale() == t.scale && decimal.Precision() >= t.precision
 	}
-	return c.kind == t.kind && t.kind < kindStruct && (t.kind != kindTime || c.Text == "") ||
-		c.kind == kindLong && t.kind == kindInt || c.kind == kindDouble && t.kind == kindFloat || c.kind == kindBinary && t.kind == kindString
+	switch c.kind {
+	case t.kind:
+		timeAsText := t.kind == kindTime && c.Text != ""
+		return t.kind < kindStruct && !timeAsText
+	case kindLong:
+		return t.kind == kindInt
+	case kindDouble:
+		return t.kind == kindFloat
+	case kindBinary:
+		return t.kind == kindString
+	}
+	return false
 }
 
 // widensTo reports whether Iceberg allows promoting the column's type to t.

@@ -134,7 +134,12 @@ func (h *storeHealth) putSucceeded() {
 }
 
 func (h *storeHealth) okLocked() bool {
-	return (h.probed || h.ownership.Dormant()) && h.probeErr == nil && !h.hanging && (h.putErr == nil || time.Since(h.putAt) > uploadFailureTTL)
+	awaitsFirstProbe := !h.probed && !h.ownership.Dormant()
+	if awaitsFirstProbe || h.probeErr != nil || h.hanging {
+		return false
+	}
+	uploadFailedRecently := h.putErr != nil && time.Since(h.putAt) <= uploadFailureTTL
+	return !uploadFailedRecently
 }
 
 // recordOutcomeLocked keeps the last error, and logs when the store becomes unusable or usable again.

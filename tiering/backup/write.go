@@ -308,8 +308,14 @@ func (k *Writer) updateBackupObject(ctx context.Context, id Series, s *seriesSta
 		return nil
 	}
 	s.checks++
-	if c, err := k.readContent(id, s); err != nil || s.known && c.sum == s.sum && !trigger.forcesWrite(id) || c.empty && at.position == 0 {
+	c, err := k.readContent(id, s)
+	if err != nil {
 		return err
+	}
+	unchanged := s.known && c.sum == s.sum
+	neverUsed := c.empty && at.position == 0
+	if (unchanged && !trigger.forcesWrite(id)) || neverUsed {
+		return nil
 	}
 	layout, err := k.cfg.Ownership.Check(ctx)
 	if err != nil {

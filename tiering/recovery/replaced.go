@@ -117,6 +117,8 @@ func replaces(rewrite *segmentobject.Footer, epochs *leaderepoch.List, old *segm
 		return false
 	}
 	age := cmp.Or(cmp.Compare(rewrite.LeaderEpoch, old.LeaderEpoch), rewrite.Created.Compare(old.Created))
-	return rewrite.Base <= old.Base && old.End <= rewrite.End && rewrite.FirstEpoch <= old.FirstEpoch && old.LastEpoch <= rewrite.LastEpoch &&
-		(age > 0 || age == 0 && !old.Rewritten)
+	newer := age > 0 || (age == 0 && !old.Rewritten)
+	coversOffsets := rewrite.Base <= old.Base && old.End <= rewrite.End
+	coversEpochs := rewrite.FirstEpoch <= old.FirstEpoch && old.LastEpoch <= rewrite.LastEpoch
+	return newer && coversOffsets && coversEpochs
 }

@@ -191,7 +191,9 @@ func (o *Object) ReadAt(p []byte, off int64) (int, error) {
 // multiple of ChunkBytes or at the object's ends, and do not cut the key block.
 func (o *Object) RangeCRC32C(off, n int64) (uint32, bool) {
 	end := off + n
-	if off < 0 || n < 0 || end > o.Size() || off%ChunkBytes != 0 && off < o.src.Bytes || end%ChunkBytes != 0 && end < o.src.Bytes {
+	inObject := off >= 0 && n >= 0 && end <= o.Size()
+	cutsChunk := func(pos int64) bool { return pos%ChunkBytes != 0 && pos < o.src.Bytes }
+	if !inObject || cutsChunk(off) || cutsChunk(end) {
 		return 0, false
 	}
 	var c objstore.CRC32CCombiner

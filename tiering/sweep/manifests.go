@@ -227,10 +227,14 @@ func (p *manifestState) draftNext(
 // matches reports whether the latest manifest already matches m.
 func (p *manifestState) matches(m manifest.Manifest, sum catalog.Summary) bool {
 	l := p.latest
-	return l != nil && l.LeaderEpoch == m.LeaderEpoch && l.LiveStart == m.LiveStart &&
-		l.TopicName == m.TopicName && l.PartitionCount == m.PartitionCount && maps.Equal(l.Configs, m.Configs) &&
-		p.summary.Generation == sum.Generation && p.summary.LogStart == sum.LogStart && p.summary.RemoteEnd == sum.RemoteEnd &&
-		p.summary.LiveCount == sum.LiveCount && p.summary.LiveBytes == sum.LiveBytes && p.summary.Location == sum.Location
+	if l == nil || l.LeaderEpoch != m.LeaderEpoch {
+		return false
+	}
+	was := &p.summary
+	sameTopic := l.TopicName == m.TopicName && l.PartitionCount == m.PartitionCount && maps.Equal(l.Configs, m.Configs)
+	sameOffsets := l.LiveStart == m.LiveStart && was.LogStart == sum.LogStart && was.RemoteEnd == sum.RemoteEnd
+	sameSize := was.LiveCount == sum.LiveCount && was.LiveBytes == sum.LiveBytes
+	return sameTopic && sameOffsets && sameSize && was.Generation == sum.Generation && was.Location == sum.Location
 }
 
 // loadManifestsAsLeader loads a partition's manifests for a leader epoch. A manifest with a higher epoch

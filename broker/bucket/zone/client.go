@@ -74,7 +74,9 @@ func startsWithWord(text, word string) bool {
 }
 
 func alphanumeric(c byte) bool {
-	return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9'
+	letter := (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z')
+	digit := c >= '0' && c <= '9'
+	return letter || digit
 }
 
 // zoneFromAddress returns the zone of the smallest network that holds an address, or "".

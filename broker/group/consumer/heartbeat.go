@@ -134,9 +134,11 @@ func sortedUniqueNames(names []string) []string {
 
 func (v memberValue) equal(w memberValue) bool {
 	same := func(a, b *string) bool { return a == b || a != nil && b != nil && *a == *b }
-	return same(v.instance, w.instance) && same(v.rack, w.rack) && same(v.regex, w.regex) && same(v.assignor, w.assignor) &&
-		v.clientID == w.clientID && v.clientHost == w.clientHost && v.rebalanceTimeout == w.rebalanceTimeout &&
-		slices.Equal(v.topics, w.topics) && v.classic.equal(w.classic)
+	sameIdentity := same(v.instance, w.instance) && v.clientID == w.clientID
+	sameLocation := same(v.rack, w.rack) && v.clientHost == w.clientHost
+	sameSettings := same(v.assignor, w.assignor) && v.rebalanceTimeout == w.rebalanceTimeout
+	sameSubscription := same(v.regex, w.regex) && slices.Equal(v.topics, w.topics)
+	return sameIdentity && sameLocation && sameSettings && sameSubscription && v.classic.equal(w.classic)
 }
 
 // clone returns a deep copy that shares no memory with the request's buffer.

@@ -107,7 +107,12 @@ func (x *scramExchange) handleClientFinal(message string) (string, error) {
 	whole := x.clientNonce + x.serverNonce
 	hash := x.credential.Mechanism.Hash()
 	proof, err := base64.StdEncoding.DecodeString(m[4])
-	if err != nil || len(proof) != hash().Size() || binding != encode([]byte(x.header)) || nonce != whole && nonce != x.clientNonce+whole {
+	if err != nil || len(proof) != hash().Size() {
+		return "", errMalformed
+	}
+	bindingMatches := binding == encode([]byte(x.header))
+	nonceMatches := nonce == whole || nonce == x.clientNonce+whole // older librdkafka repeats the client nonce
+	if !bindingMatches || !nonceMatches {
 		return "", errMalformed
 	}
 	sign := func(key []byte) []byte {

@@ -128,7 +128,11 @@ func (s *Store) matchRule(verb objstore.Verb, keys ...string) *Rule {
 		}
 		i := r.matched
 		r.matched++
-		if chosen != nil || i < r.From || r.Count > 0 && i >= r.From+r.Count || r.Probability > 0 && s.rng.Float64() >= r.Probability {
+		exhausted := r.Count > 0 && i >= r.From+r.Count
+		if chosen != nil || i < r.From || exhausted {
+			continue
+		}
+		if r.Probability > 0 && s.rng.Float64() >= r.Probability {
 			continue
 		}
 		r.injected++

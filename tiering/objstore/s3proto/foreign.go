@@ -42,7 +42,10 @@ func checkS3Response(r *http.Request, resp *http.Response) error {
 	}
 	head := bytes.TrimSpace(httpstore.PeekBody(resp))
 	root := rootElement(head)
-	if len(head) == 0 && (!success || !listing) || root != "" && root != "html" && (!success || root != "error") {
+	mayBeEmpty := !success || !listing
+	isXML := root != "" && root != "html"
+	errorAsSuccess := success && root == "error"
+	if (len(head) == 0 && mayBeEmpty) || (isXML && !errorAsSuccess) {
 		return nil
 	}
 	return httpstore.InvalidResponseError{Status: resp.StatusCode, Detail: fmt.Sprintf("%.80q", head)}

@@ -174,7 +174,12 @@ func (s *scanner) matchingRecords(b batch, first, next int64) (views []recordbat
 			return nil, err
 		}
 		size += v.Bytes
-		if int64(v.Offset) < first || int64(v.Offset) >= next || !s.Backward && len(views) == enough || s.Filter != nil && !s.Filter(v) {
+		inRange := int64(v.Offset) >= first && int64(v.Offset) < next
+		pageComplete := !s.Backward && len(views) == enough
+		if !inRange || pageComplete {
+			continue
+		}
+		if s.Filter != nil && !s.Filter(v) {
 			continue
 		}
 		if len(views) == 2*enough {

@@ -59,13 +59,23 @@ func (c Condition) matchesAt(node any, path string) bool {
 			return ok && c.matchesAt(member, afterIndex)
 		}
 		for name, member := range node { // a name may hold dots itself
-			if rest, ok := strings.CutPrefix(path, name); path != "" && ok && (rest == "" || rest[0] == '.' || rest[0] == '[') && c.matchesAt(member, strings.TrimPrefix(rest, ".")) {
+			if rest, ok := cutMemberName(path, name); ok && c.matchesAt(member, rest) {
 				return true
 			}
 		}
 		return path == "" && c.Operator == "!="
 	}
 	return path == "" && c.matchesValue(node)
+}
+
+// cutMemberName reports whether the first step of path is the member name, and returns the steps after it.
+func cutMemberName(path, name string) (rest string, ok bool) {
+	rest, ok = strings.CutPrefix(path, name)
+	if path == "" || !ok {
+		return "", false
+	}
+	wholeName := rest == "" || rest[0] == '.' || rest[0] == '['
+	return strings.TrimPrefix(rest, "."), wholeName
 }
 
 // CutArrayIndex removes an index such as [0] from the start of a path. It returns -1 if there is none.
@@ -107,7 +117,19 @@ func (c Condition) matchesValue(value any) bool {
 	case "!=":
 		return !alike || order != 0
 	}
-	return ordered && (order < 0 && c.Operator[0] == '<' || order > 0 && c.Operator[0] == '>' || order == 0 && len(c.Operator) == 2)
+	return ordered && c.acceptsOrder(order)
+}
+
+// acceptsOrder reports whether the result of a comparison satisfies the operator, which is <, <=, > or >=.
+func (c Condition) acceptsOrder(order int) bool {
+	switch {
+	case order < 0:
+		return c.Operator[0] == '<'
+	case order > 0:
+		return c.Operator[0] == '>'
+	}
+	orEqual := len(c.Operator) == 2
+	return orEqual
 }
 
 var numberSyntax = regexp.MustCompile(`^-?\d{1,100}(\.\d{1,100})?([eE][-+]?\d{1,3})?$`)
