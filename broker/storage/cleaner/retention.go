@@ -198,6 +198,9 @@ func segmentAges(s RetentionState) ([]time.Duration, int) {
 				stamp = segment.Written.UnixMilli()
 			}
 		}
+		if segment.Bytes == 0 && segment.MaxTimestamp < 0 { // compaction emptied it, so it must not keep the next one
+			stamp = min(stamp, later)
+		}
 		ages[i] = time.Duration(now-stamp) * time.Millisecond
 		later = stamp
 	}
