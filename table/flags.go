@@ -37,25 +37,25 @@ type warehouseFlags struct {
 	store config.Store
 }
 
-func (p *warehouseFlags) addTo(cmd *cobra.Command) {
+func (wf *warehouseFlags) addTo(cmd *cobra.Command) {
 	f := cmd.PersistentFlags()
-	f.StringVar(&p.url, "warehouse", "", "`URL` of the tables: s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, azblob://ACCOUNT/CONTAINER/PREFIX, file:///DIR or a directory; never inside the tier")
-	f.StringVar(&p.catalog, "catalog", "", "properties `FILE` of a REST catalog, with uri, and token or credential; Glue needs --warehouse too")
-	f.StringArrayVar(&p.configs, "config", nil, "`FILE` with the server's remote.store.* keys for reaching the bucket; repeatable")
-	f.StringArrayVar(&p.sets, "set", nil, "a remote.store.* `key=value`, such as remote.store.endpoint=http://localhost:9000; repeatable")
-	f.StringVar(&p.namespace, "namespace", warehouse.DefaultNamespace, "`NAME` of the tables' namespace in the catalog, and of their folder in the warehouse")
-	f.StringVar(&p.name, "table", "", "`NAME` of the table, with exactly one topic (default: the topic's name)")
+	f.StringVar(&wf.url, "warehouse", "", "`URL` of the tables: s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, azblob://ACCOUNT/CONTAINER/PREFIX, file:///DIR or a directory; never inside the tier")
+	f.StringVar(&wf.catalog, "catalog", "", "properties `FILE` of a REST catalog, with uri, and token or credential; Glue needs --warehouse too")
+	f.StringArrayVar(&wf.configs, "config", nil, "`FILE` with the server's remote.store.* keys for reaching the bucket; repeatable")
+	f.StringArrayVar(&wf.sets, "set", nil, "a remote.store.* `key=value`, such as remote.store.endpoint=http://localhost:9000; repeatable")
+	f.StringVar(&wf.namespace, "namespace", warehouse.DefaultNamespace, "`NAME` of the tables' namespace in the catalog, and of their folder in the warehouse")
+	f.StringVar(&wf.name, "table", "", "`NAME` of the table, with exactly one topic (default: the topic's name)")
 	usage.RejectConflictingRepeats(f, "warehouse", "catalog", "namespace", "table")
 }
 
 // checkNames checks --namespace and --table. Both become names of folders.
-func (p *warehouseFlags) checkNames(cmd *cobra.Command, topics []string) error {
-	for flag, name := range map[string]string{"namespace": p.namespace, "table": p.name} {
+func (wf *warehouseFlags) checkNames(cmd *cobra.Command, topics []string) error {
+	for flag, name := range map[string]string{"namespace": wf.namespace, "table": wf.name} {
 		if cmd.Flags().Changed(flag) && (!topicNameRegexp.MatchString(name) || slices.Contains(strings.Split(name, "."), "")) {
 			return usage.Errorf("--%s %q: want at most %d letters, digits, _ and -, with single dots between them", flag, name, objstore.MaxKeyComponentBytes)
 		}
 	}
-	if p.name != "" && len(topics) != 1 {
+	if wf.name != "" && len(topics) != 1 {
 		return usage.Errorf("--table needs exactly one topic; run the command once for each")
 	}
 	return nil
@@ -72,25 +72,25 @@ var catalogKeys = strings.Fields(`uri type warehouse prefix token credential oau
 	rest.authorization-url rest.sigv4-enabled rest.signing-region rest.signing-name rest.tls.skip-verify`)
 
 // open builds the warehouse from the flags. The caller must close its Store, if that is not nil.
-func (p *warehouseFlags) open(ctx context.Context, c *client.Flags, readOnly bool) (*warehouse.Warehouse, error) {
-	if p.url == "" && p.catalog == "" {
+func (wf *warehouseFlags) open(ctx context.Context, c *client.Flags, readOnly bool) (*warehouse.Warehouse, error) {
+	if wf.url == "" && wf.catalog == "" {
 		return nil, usage.Errorf("give --warehouse, as in --warehouse s3://lake/tables or --warehouse ./tables")
 	}
-	w := &warehouse.Warehouse{Timeout: c.Timeout, ReadOnly: readOnly, Namespace: p.namespace, Name: p.name}
+	w := &warehouse.Warehouse{Timeout: c.Timeout, ReadOnly: readOnly, Namespace: wf.namespace, Name: wf.name}
 	var sets []string
-	if p.catalog != "" {
+	if wf.catalog != "" {
 		var err error
-		if w.Catalog, err = readCatalog(p.catalog); err != nil {
-			return nil, usage.Errorf("--catalog %s: %w", output.ShellQuote(p.catalog), err)
+		if w.Catalog, err = readCatalog(wf.catalog); err != nil {
+			return nil, usage.Errorf("--catalog %s: %w", output.ShellQuote(wf.catalog), err)
 		}
 		sets = storeSettings(c, w.Catalog)
 	}
-	for _, set := range p.sets {
+	for _, set := range wf.sets {
 		if key, _, _ := strings.Cut(set, "="); !strings.HasPrefix(strings.ToLower(strings.TrimSpace(key)), "remote.store.") {
 			return nil, usage.Errorf("--set %s: only the remote.store.* keys apply to tables", output.SafeName(key))
 		}
 	}
-	settings, warnings, _, err := configfile.Parse(configfile.Sources{Files: p.configs, Environ: os.Environ(), Sets: slices.Concat(sets, p.sets)})
+	settings, warnings, _, err := configfile.Parse(configfile.Sources{Files: wf.configs, Environ: os.Environ(), Sets: slices.Concat(sets, wf.sets)})
 	if err != nil {
 		return nil, usage.Errorf("%w", err)
 	}
@@ -99,21 +99,21 @@ func (p *warehouseFlags) open(ctx context.Context, c *client.Flags, readOnly boo
 			c.Notef("warning: %s", warning.Text)
 		}
 	}
-	p.store = settings.Store
+	wf.store = settings.Store
 	w.OpenStore = func(ctx context.Context, url string) (objstore.Store, error) {
-		return p.openStore(ctx, url, c.Timeout, readOnly)
+		return wf.openStore(ctx, url, c.Timeout, readOnly)
 	}
-	if p.url == "" {
+	if wf.url == "" {
 		return w, nil
 	}
-	if !strings.Contains(p.url, ":") {
-		dir, err := filepath.Abs(p.url)
+	if !strings.Contains(wf.url, ":") {
+		dir, err := filepath.Abs(wf.url)
 		if err != nil {
 			return nil, err
 		}
-		p.url = "file://" + warehouse.EscapeDirectory(dir)
+		wf.url = "file://" + warehouse.EscapeDirectory(dir)
 	}
-	where, err := objstore.ParseURL(p.url)
+	where, err := objstore.ParseURL(wf.url)
 	if err != nil || where.Scheme == objstore.SchemeMem {
 		return nil, usage.Errorf("--warehouse: %w", cmp.Or(err, errors.New("mem: ends with its process; name a directory or a bucket")))
 	}
@@ -124,16 +124,16 @@ func (p *warehouseFlags) open(ctx context.Context, c *client.Flags, readOnly boo
 		return nil, fmt.Errorf("--warehouse: there is no directory %s", output.ShellQuote(where.Bucket))
 	}
 	if !readOnly {
-		if tier := p.enclosingTier(ctx, where); tier != "" {
+		if tier := wf.enclosingTier(ctx, where); tier != "" {
 			return nil, usage.Errorf("--warehouse %s is inside the tier at %s, which belongs to the brokers; name a place beside it", where, tier)
 		}
 	}
-	w.Store, err = p.openStore(ctx, p.url, c.Timeout, readOnly)
+	w.Store, err = wf.openStore(ctx, wf.url, c.Timeout, readOnly)
 	return w, err
 }
 
-func (p *warehouseFlags) openStore(ctx context.Context, url string, timeout time.Duration, readOnly bool) (objstore.Store, error) {
-	driver, guard := drivers.ConfigOf(p.store, nil, nil), objstore.DefaultGuardConfig()
+func (wf *warehouseFlags) openStore(ctx context.Context, url string, timeout time.Duration, readOnly bool) (objstore.Store, error) {
+	driver, guard := drivers.ConfigOf(wf.store, nil, nil), objstore.DefaultGuardConfig()
 	// Few attempts suffice: the copier retries each step itself, and logs that it waits.
 	driver.URL = url
 	driver.RequestTimeout = min(driver.RequestTimeout, timeout)
@@ -148,11 +148,11 @@ func (p *warehouseFlags) openStore(ctx context.Context, url string, timeout time
 
 // enclosingTier returns the tiered storage location that contains where, or "". It checks the settings, and looks for the owner
 // marker object that tiered storage writes. It skips prefixes that it cannot list.
-func (p *warehouseFlags) enclosingTier(ctx context.Context, where objstore.Location) string {
+func (wf *warehouseFlags) enclosingTier(ctx context.Context, where objstore.Location) string {
 	const timeout = 3 * time.Second
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	tier, _ := objstore.ParseURL(p.store.URL)
+	tier, _ := objstore.ParseURL(wf.store.URL)
 	owned := func(l objstore.Location) bool {
 		names, _ := fs.Glob(os.DirFS(filepath.Join(l.Bucket, location.OwnerPrefix(l))), "0000*")
 		return len(names) > 0
@@ -161,7 +161,7 @@ func (p *warehouseFlags) enclosingTier(ctx context.Context, where objstore.Locat
 		where.Bucket = target
 	}
 	if where.IsBucket() {
-		store, err := p.openStore(ctx, p.url, timeout, true)
+		store, err := wf.openStore(ctx, wf.url, timeout, true)
 		if err != nil {
 			return ""
 		}

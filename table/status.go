@@ -75,13 +75,13 @@ func newStatusCommand(c *client.Flags, where *warehouseFlags) *cobra.Command {
 	}
 }
 
-func (p *warehouseFlags) status(ctx context.Context, w *warehouse.Warehouse, topic string) (*status, rules.Position, error) {
+func (wf *warehouseFlags) status(ctx context.Context, w *warehouse.Warehouse, topic string) (*status, rules.Position, error) {
 	table := w.Table(topic)
 	defer table.Close()
 	err := table.Load(ctx)
 	if errors.Is(err, warehouse.ErrNoTable) {
 		err = fmt.Errorf("%s has no table of the topic %s named %s.%s; `strandline table run %[2]s` creates it, and both commands take --namespace and --table",
-			cmp.Or(p.catalog, p.url), topic, p.namespace, cmp.Or(p.name, topic))
+			cmp.Or(wf.catalog, wf.url), topic, wf.namespace, cmp.Or(wf.name, topic))
 	}
 	gaps, rolledBack := errors.AsType[rules.Gaps](err)
 	if err != nil && !rolledBack {
@@ -104,7 +104,7 @@ func (p *warehouseFlags) status(ctx context.Context, w *warehouse.Warehouse, top
 	s.Query = "SELECT * FROM iceberg_scan(" + quoteSQL(strings.TrimPrefix(scanned, "file://")) + ") LIMIT 10;"
 	switch {
 	case strings.HasPrefix(s.Location, "s3"):
-		s.keys, s.Secret = p.duckDBSecret()
+		s.keys, s.Secret = wf.duckDBSecret()
 	case strings.HasPrefix(s.Location, "gs:"):
 		s.keys = "-- DuckDB reads Google Cloud Storage with an HMAC key. Fill in yours."
 		s.Secret = "CREATE OR REPLACE SECRET (TYPE gcs, KEY_ID '...', SECRET '...');"
@@ -117,17 +117,17 @@ func (p *warehouseFlags) status(ctx context.Context, w *warehouse.Warehouse, top
 
 // duckDBSecret returns a CREATE SECRET statement that lets DuckDB read the bucket with credentials from its own environment. If
 // access keys are in use, it names no PROVIDER, so DuckDB reads environment variables and needs no aws extension.
-func (p *warehouseFlags) duckDBSecret() (comment, statement string) {
+func (wf *warehouseFlags) duckDBSecret() (comment, statement string) {
 	options := "TYPE s3"
 	comment = "-- DuckDB takes its keys from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Set them before it starts."
-	if p.store.AccessKeyID == "" && os.Getenv("AWS_ACCESS_KEY_ID") == "" {
+	if wf.store.AccessKeyID == "" && os.Getenv("AWS_ACCESS_KEY_ID") == "" {
 		options += ", PROVIDER credential_chain"
 		comment = "-- DuckDB needs its aws extension, and takes its keys from the AWS variables, profile or role."
 	}
-	if p.store.Region != "" {
-		options += ", REGION " + quoteSQL(p.store.Region)
+	if wf.store.Region != "" {
+		options += ", REGION " + quoteSQL(wf.store.Region)
 	}
-	if endpoint, err := url.Parse(p.store.Endpoint); err == nil && endpoint.Host != "" {
+	if endpoint, err := url.Parse(wf.store.Endpoint); err == nil && endpoint.Host != "" {
 		options += fmt.Sprintf(", ENDPOINT %s, URL_STYLE 'path', USE_SSL %t", quoteSQL(endpoint.Host), endpoint.Scheme == "https")
 	}
 	return comment, "CREATE OR REPLACE SECRET (" + options + ");"

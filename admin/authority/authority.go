@@ -41,8 +41,8 @@ func New(r CertificateRequest) (KeyPair, error) {
 }
 
 // Issue makes a key and a certificate that ca signs.
-func (ca KeyPair) Issue(r CertificateRequest) (KeyPair, error) {
-	signer, err := tls.X509KeyPair(ca.Certificate, ca.Key)
+func (p KeyPair) Issue(r CertificateRequest) (KeyPair, error) {
+	signer, err := tls.X509KeyPair(p.Certificate, p.Key)
 	if err != nil {
 		return KeyPair{}, err
 	}

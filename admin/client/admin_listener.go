@@ -31,18 +31,18 @@ func IsAdminURL(address string) bool {
 	return err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Host != ""
 }
 
-// FindAdminListener sets c.Admin to the address that the broker reports, unless the user
+// FindAdminListener sets fl.Admin to the address that the broker reports, unless the user
 // gave one.
-func (c *Flags) FindAdminListener(ctx context.Context, adm *kadm.Client) error {
+func (fl *Flags) FindAdminListener(ctx context.Context, adm *kadm.Client) error {
 	meta, err := adm.BrokerMetadata(ctx)
-	if err != nil || c.Admin != "" {
+	if err != nil || fl.Admin != "" {
 		return err
 	}
 	if len(meta.Brokers) == 0 {
-		return &KafkaError{Kafka: kerr.BrokerNotAvailable, Sentence: c.Bootstrap + " lists no running broker; try again in a moment"}
+		return &KafkaError{Kafka: kerr.BrokerNotAvailable, Sentence: fl.Bootstrap + " lists no running broker; try again in a moment"}
 	}
 	address := func(b kadm.BrokerDetail) string { return net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))) }
-	named := slices.IndexFunc(meta.Brokers, func(b kadm.BrokerDetail) bool { return slices.Contains(c.Seeds, address(b)) })
+	named := slices.IndexFunc(meta.Brokers, func(b kadm.BrokerDetail) bool { return slices.Contains(fl.Seeds, address(b)) })
 	broker := meta.Brokers[max(named, 0)]
 	described, err := adm.DescribeBrokerConfigs(ctx, broker.NodeID)
 	if err != nil {
@@ -57,8 +57,8 @@ func (c *Flags) FindAdminListener(ctx context.Context, adm *kadm.Client) error {
 			listeners = r.Configs[i].MaybeValue()
 		}
 	}
-	_, local := c.cluster.local.Load(address(broker))
-	if c.Admin, err = chooseAdminListener(listeners, broker.Host, local); err != nil {
+	_, local := fl.cluster.local.Load(address(broker))
+	if fl.Admin, err = chooseAdminListener(listeners, broker.Host, local); err != nil {
 		return &ExplainedError{Err: fmt.Errorf("the broker at %s %w", address(broker), err)}
 	}
 	return nil
@@ -88,7 +88,7 @@ func chooseAdminListener(listeners, brokerHost string, brokerIsLocal bool) (stri
 
 // adminURLSelectsCluster reports whether the admin URL, rather than the bootstrap address, decides which cluster is meant,
 // because the URL came from a source with higher precedence.
-func (c *Flags) adminURLSelectsCluster() bool { return c.bootstrapFrom < min(c.adminFrom, fromFile) }
+func (fl *Flags) adminURLSelectsCluster() bool { return fl.bootstrapFrom < min(fl.adminFrom, fromFile) }
 
 // verifyAdminCluster checks that the admin URL and the bootstrap server belong to the same cluster. Otherwise a user who selects
 // a cluster by its admin URL could act on the default cluster by mistake.
@@ -109,14 +109,14 @@ func (conn *Connection) verifyAdminCluster(ctx context.Context) error {
 }
 
 // resolveAdminListener finds the admin listener and the cluster id to expect from it.
-func (c *Flags) resolveAdminListener(ctx context.Context) error {
-	if c.Admin != "" && (c.cluster.id() != "" || c.adminURLSelectsCluster() || c.bootstrapSilent.Load()) {
+func (fl *Flags) resolveAdminListener(ctx context.Context) error {
+	if fl.Admin != "" && (fl.cluster.id() != "" || fl.adminURLSelectsCluster() || fl.bootstrapSilent.Load()) {
 		return nil
 	}
-	err := c.WithAdmin(ctx, c.FindAdminListener)
-	if c.adminFrom == fromFlag && ctx.Err() == nil && errors.As(err, new(*net.OpError)) {
-		c.Notef("warning: %s does not answer; showing the cluster at --admin %s", c.Bootstrap, c.Admin)
-		c.bootstrapSilent.Store(true)
+	err := fl.WithAdmin(ctx, fl.FindAdminListener)
+	if fl.adminFrom == fromFlag && ctx.Err() == nil && errors.As(err, new(*net.OpError)) {
+		fl.Notef("warning: %s does not answer; showing the cluster at --admin %s", fl.Bootstrap, fl.Admin)
+		fl.bootstrapSilent.Store(true)
 		return nil
 	}
 	return err
@@ -124,36 +124,36 @@ func (c *Flags) resolveAdminListener(ctx context.Context) error {
 
 // checkClusterID rejects an answer from the admin listener of another cluster. Older
 // brokers send no id, so they are trusted only at an address that the user chose.
-func (c *Flags) checkClusterID(id string) error {
-	switch want := c.cluster.id(); {
+func (fl *Flags) checkClusterID(id string) error {
+	switch want := fl.cluster.id(); {
 	case want == "", id == want:
 		return nil
 	case id != "":
 		return &ExplainedError{Err: fmt.Errorf("the admin listener %s belongs to cluster %s, but %s belongs to cluster %s; --admin or %s must name a broker of the same cluster",
-			c.Admin, output.SafeName(id), c.Bootstrap, output.SafeName(want), AdminEnv)}
-	case c.adminFrom < c.bootstrapFrom:
-		return &ExplainedError{Err: fmt.Errorf("%s does not say which cluster it belongs to; if it is the admin listener of %s, confirm that with --admin", c.Admin, c.Bootstrap)}
+			fl.Admin, output.SafeName(id), fl.Bootstrap, output.SafeName(want), AdminEnv)}
+	case fl.adminFrom < fl.bootstrapFrom:
+		return &ExplainedError{Err: fmt.Errorf("%s does not say which cluster it belongs to; if it is the admin listener of %s, confirm that with --admin", fl.Admin, fl.Bootstrap)}
 	}
 	return nil
 }
 
 // GetFromAdmin reads one status response from the admin listener.
-func (c *Flags) GetFromAdmin(ctx context.Context, path string, into any) error {
-	if c.security.Dial != nil {
+func (fl *Flags) GetFromAdmin(ctx context.Context, path string, into any) error {
+	if fl.security.Dial != nil {
 		return ErrStatusUnsupported
 	}
-	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, fl.Timeout)
 	defer cancel()
-	if err := c.resolveAdminListener(ctx); err != nil {
+	if err := fl.resolveAdminListener(ctx); err != nil {
 		return err
 	}
-	defer c.NoteIfSlow("an answer from the admin listener " + c.Admin)()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(c.Admin, "/")+path, nil)
+	defer fl.NoteIfSlow("an answer from the admin listener " + fl.Admin)()
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(fl.Admin, "/")+path, nil)
 	if err != nil {
-		return usage.Errorf("--admin %s: %w", c.Admin, err)
+		return usage.Errorf("--admin %s: %w", fl.Admin, err)
 	}
 	var body []byte
-	resp, err := c.DoAdminRequest(req)
+	resp, err := fl.DoAdminRequest(req)
 	if err == nil {
 		defer resp.Body.Close()
 		body, err = io.ReadAll(io.LimitReader(resp.Body, 256<<20))
@@ -162,16 +162,16 @@ func (c *Flags) GetFromAdmin(ctx context.Context, path string, into any) error {
 	case errors.As(err, new(*ExplainedError)):
 		return err
 	case errors.Is(err, context.DeadlineExceeded):
-		return &ExplainedError{Err: fmt.Errorf("%s: the admin listener %s did not answer in time; raise --timeout, or if it has another address, %s", kerr.RequestTimedOut.Message, c.Admin, AdminURLHint)}
+		return &ExplainedError{Err: fmt.Errorf("%s: the admin listener %s did not answer in time; raise --timeout, or if it has another address, %s", kerr.RequestTimedOut.Message, fl.Admin, AdminURLHint)}
 	case err != nil:
-		return &ExplainedError{Err: fmt.Errorf("no admin listener answers at %s; if it has another address, %s: %w", c.Admin, AdminURLHint, err)}
+		return &ExplainedError{Err: fmt.Errorf("no admin listener answers at %s; if it has another address, %s: %w", fl.Admin, AdminURLHint, err)}
 	case resp.StatusCode != http.StatusOK && (resp.StatusCode != http.StatusNotFound || !req.URL.Query().Has("topic")):
 		return fmt.Errorf("%s: %s: %.200s", req.URL, resp.Status, strings.TrimSpace(string(body)))
 	}
-	if err := c.checkClusterID(resp.Header.Get(report.ClusterIDHeader)); err != nil {
+	if err := fl.checkClusterID(resp.Header.Get(report.ClusterIDHeader)); err != nil {
 		return err
 	}
-	c.Stale = resp.Header.Get(report.StaleHeader) != ""
+	fl.Stale = resp.Header.Get(report.StaleHeader) != ""
 	if resp.StatusCode == http.StatusNotFound {
 		return TopicError(req.URL.Query().Get("topic"), kerr.UnknownTopicOrPartition)
 	}

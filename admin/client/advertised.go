@@ -28,9 +28,9 @@ var errSilent = errors.New("the attempt to connect got no answer")
 const advertisedRemedy = "check that the broker runs, and that its advertised.listeners can be reached from here"
 
 // isOnlyAdvertised reports whether an address is none of the bootstrap servers. It is false inside a node.
-func (c *Flags) isOnlyAdvertised(address string) bool {
-	given := slices.ContainsFunc(c.Seeds, func(seed string) bool { return withDefaultPort(seed) == address })
-	return !given && c.security.Dial == nil && c.cluster.id() != ""
+func (fl *Flags) isOnlyAdvertised(address string) bool {
+	given := slices.ContainsFunc(fl.Seeds, func(seed string) bool { return withDefaultPort(seed) == address })
+	return !given && fl.security.Dial == nil && fl.cluster.id() != ""
 }
 
 // loneBrokerError returns why the cluster's only broker was not reached at its advertised address, or nil.

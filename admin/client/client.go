@@ -75,56 +75,56 @@ type Flags struct {
 }
 
 // AddTo gives cmd and its subcommands the shared flags, and resolves them before a run.
-func (c *Flags) AddTo(cmd *cobra.Command) {
+func (fl *Flags) AddTo(cmd *cobra.Command) {
 	f := cmd.PersistentFlags()
-	f.StringVarP(&c.Bootstrap, "bootstrap-server", "b", DefaultBootstrap, "host:port of a broker, or a comma-separated list; overrides --command-config and "+BootstrapEnv)
-	f.StringVar(&c.Admin, "admin", "", "URL of the admin listener (default: "+AdminEnv+", else the address that the broker reports)")
-	c.AddCommandConfig(cmd)
-	f.StringVarP(&c.Output, "output", "o", "text", "output format: text or json")
-	f.DurationVar(&c.Timeout, "timeout", 30*time.Second, "fail after waiting this long for the broker")
+	f.StringVarP(&fl.Bootstrap, "bootstrap-server", "b", DefaultBootstrap, "host:port of a broker, or a comma-separated list; overrides --command-config and "+BootstrapEnv)
+	f.StringVar(&fl.Admin, "admin", "", "URL of the admin listener (default: "+AdminEnv+", else the address that the broker reports)")
+	fl.AddCommandConfig(cmd)
+	f.StringVarP(&fl.Output, "output", "o", "text", "output format: text or json")
+	f.DurationVar(&fl.Timeout, "timeout", 30*time.Second, "fail after waiting this long for the broker")
 	usage.RejectConflictingRepeats(f, "bootstrap-server", "admin")
 	usage.SetFlagCompletions(cmd, "output", "text", "json")
-	cmd.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error { return c.resolve(cmd) }
+	cmd.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error { return fl.resolve(cmd) }
 }
 
 // AddCommandConfig gives cmd the flag --command-config. AddTo includes it.
-func (c *Flags) AddCommandConfig(cmd *cobra.Command) {
-	cmd.PersistentFlags().StringArrayVar(&c.commandConfigs, "command-config", nil,
+func (fl *Flags) AddCommandConfig(cmd *cobra.Command) {
+	cmd.PersistentFlags().StringArrayVar(&fl.commandConfigs, "command-config", nil,
 		"properties `FILE` with Kafka client settings, such as bootstrap.servers and security.protocol; repeatable, a later file overrides an earlier one (default: "+CommandConfigEnv+")")
 }
 
 // resolve merges the flags, the --command-config files and the environment, in that
 // order of precedence. It rejects invalid values before anything is sent.
-func (c *Flags) resolve(cmd *cobra.Command) error {
-	c.Stderr = cmd.ErrOrStderr()
-	c.bootstrapFrom = FlagOrEnv(cmd, "bootstrap-server", BootstrapEnv, &c.Bootstrap)
-	c.adminFrom = FlagOrEnv(cmd, "admin", AdminEnv, &c.Admin)
-	if err := c.loadCommandConfigs(cmd); err != nil {
+func (fl *Flags) resolve(cmd *cobra.Command) error {
+	fl.Stderr = cmd.ErrOrStderr()
+	fl.bootstrapFrom = FlagOrEnv(cmd, "bootstrap-server", BootstrapEnv, &fl.Bootstrap)
+	fl.adminFrom = FlagOrEnv(cmd, "admin", AdminEnv, &fl.Admin)
+	if err := fl.loadCommandConfigs(cmd); err != nil {
 		return err
 	}
-	if c.Output = strings.ToLower(c.Output); c.Output != "text" && c.Output != "json" {
-		return usage.Errorf("-o %s: want text or json", c.Output)
+	if fl.Output = strings.ToLower(fl.Output); fl.Output != "text" && fl.Output != "json" {
+		return usage.Errorf("-o %s: want text or json", fl.Output)
 	}
-	if c.Timeout <= 0 {
-		return usage.Errorf("--timeout %s: want a time above zero, as in 30s", c.Timeout)
+	if fl.Timeout <= 0 {
+		return usage.Errorf("--timeout %s: want a time above zero, as in 30s", fl.Timeout)
 	}
-	if c.adminFrom != FromDefault && !IsAdminURL(c.Admin) {
-		return usage.Errorf("%s %s: want http://host:port or https://host:port", map[settingSource]string{fromEnv: AdminEnv, fromFlag: "--admin"}[c.adminFrom], c.Admin)
+	if fl.adminFrom != FromDefault && !IsAdminURL(fl.Admin) {
+		return usage.Errorf("%s %s: want http://host:port or https://host:port", map[settingSource]string{fromEnv: AdminEnv, fromFlag: "--admin"}[fl.adminFrom], fl.Admin)
 	}
 	for _, misspelled := range []string{BootstrapEnv + "_SERVER", BootstrapEnv + "_SERVERS"} {
-		if c.bootstrapFrom == FromDefault && os.Getenv(misspelled) != "" {
+		if fl.bootstrapFrom == FromDefault && os.Getenv(misspelled) != "" {
 			return usage.Errorf("%s is set, but the variable is called %s; rename it or give -b", misspelled, BootstrapEnv)
 		}
 	}
-	if c.bootstrapFrom == FromDefault && c.adminFrom == FromDefault && IsDestructive(cmd) {
+	if fl.bootstrapFrom == FromDefault && fl.adminFrom == FromDefault && IsDestructive(cmd) {
 		if err := cmp.Or(rejectEmptyEnv(BootstrapEnv), rejectEmptyEnv(AdminEnv), rejectEmptyEnv(CommandConfigEnv)); err != nil {
 			return err
 		}
 	}
-	if c.Seeds = ParseSeeds(c.Bootstrap, c.security.Protocol()); c.Seeds == nil {
-		file := cmp.Or(c.fileOf["bootstrap.servers"], c.fileOf["metadata.broker.list"])
-		name := map[settingSource]string{fromEnv: BootstrapEnv, fromFile: file + ": bootstrap.servers", fromFlag: "-b"}[c.bootstrapFrom]
-		return usage.Errorf("%s %s: want the host:port of a %s listener, or several separated by commas", name, output.ShellQuote(c.Bootstrap), c.security.Protocol())
+	if fl.Seeds = ParseSeeds(fl.Bootstrap, fl.security.Protocol()); fl.Seeds == nil {
+		file := cmp.Or(fl.fileOf["bootstrap.servers"], fl.fileOf["metadata.broker.list"])
+		name := map[settingSource]string{fromEnv: BootstrapEnv, fromFile: file + ": bootstrap.servers", fromFlag: "-b"}[fl.bootstrapFrom]
+		return usage.Errorf("%s %s: want the host:port of a %s listener, or several separated by commas", name, output.ShellQuote(fl.Bootstrap), fl.security.Protocol())
 	}
 	return nil
 }
@@ -165,15 +165,15 @@ func ParseSeeds(list, protocol string) (seeds []string) {
 	return seeds
 }
 
-func (c *Flags) JSON() bool { return c.Output == "json" }
+func (fl *Flags) JSON() bool { return fl.Output == "json" }
 
 // Notef prints one line on standard error.
-func (c *Flags) Notef(format string, args ...any) {
-	fmt.Fprintln(c.Stderr, "strandline:", output.EscapeLine(fmt.Sprintf(format, args...)))
+func (fl *Flags) Notef(format string, args ...any) {
+	fmt.Fprintln(fl.Stderr, "strandline:", output.EscapeLine(fmt.Sprintf(format, args...)))
 }
 
-func (c *Flags) Print(jsonValue any, textLine string) error {
-	if c.JSON() {
+func (fl *Flags) Print(jsonValue any, textLine string) error {
+	if fl.JSON() {
 		return json.NewEncoder(output.Stdout).Encode(jsonValue)
 	}
 	_, err := fmt.Fprintln(output.Stdout, textLine)

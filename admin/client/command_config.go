@@ -88,12 +88,12 @@ func commandConfigError(name string, err error) error {
 	return usage.Errorf("--command-config %s: %w", output.ShellQuote(name), err)
 }
 
-// mergeCommandConfigs reads the --command-config files and sets c.fileOf. A key of a
+// mergeCommandConfigs reads the --command-config files and sets fl.fileOf. A key of a
 // later file overrides that of an earlier one.
-func (c *Flags) mergeCommandConfigs() (map[string]string, error) {
+func (fl *Flags) mergeCommandConfigs() (map[string]string, error) {
 	merged := map[string]string{}
-	c.fileOf = map[string]string{}
-	names, variable := c.commandConfigs, strings.TrimSpace(os.Getenv(CommandConfigEnv))
+	fl.fileOf = map[string]string{}
+	names, variable := fl.commandConfigs, strings.TrimSpace(os.Getenv(CommandConfigEnv))
 	if len(names) == 0 && variable != "" {
 		names = []string{variable}
 	}
@@ -106,22 +106,22 @@ func (c *Flags) mergeCommandConfigs() (map[string]string, error) {
 			return nil, commandConfigError(name, err)
 		}
 		delete(values, "config.providers")
-		if len(c.commandConfigs) == 0 && c.bootstrapFrom == fromEnv { // STRANDLINE_BOOTSTRAP overrides the file in STRANDLINE_COMMAND_CONFIG
+		if len(fl.commandConfigs) == 0 && fl.bootstrapFrom == fromEnv { // STRANDLINE_BOOTSTRAP overrides the file in STRANDLINE_COMMAND_CONFIG
 			delete(values, "bootstrap.servers")
 			delete(values, "metadata.broker.list")
 		}
-		if repeated["bootstrap.servers"] && c.bootstrapFrom < fromFile {
-			c.Notef("warning: %s: bootstrap.servers is set more than once; the last line counts", name)
+		if repeated["bootstrap.servers"] && fl.bootstrapFrom < fromFile {
+			fl.Notef("warning: %s: bootstrap.servers is set more than once; the last line counts", name)
 		}
 		for _, key := range slices.Sorted(maps.Keys(values)) {
 			value := values[key]
-			if strings.Contains(value, "bootstrap.servers=") && values["bootstrap.servers"] == "" && c.bootstrapFrom < fromFile {
+			if strings.Contains(value, "bootstrap.servers=") && values["bootstrap.servers"] == "" && fl.bootstrapFrom < fromFile {
 				return nil, commandConfigError(name, fmt.Errorf("bootstrap.servers is part of the value of %s; give it its own line, after one that does not end in a backslash", output.SafeName(key)))
 			}
-			if earlier, ok := merged[key]; ok && earlier != value && key == "bootstrap.servers" && c.bootstrapFrom < fromFile {
-				c.Notef("warning: %s: bootstrap.servers overrides that of %s", name, c.fileOf[key])
+			if earlier, ok := merged[key]; ok && earlier != value && key == "bootstrap.servers" && fl.bootstrapFrom < fromFile {
+				fl.Notef("warning: %s: bootstrap.servers overrides that of %s", name, fl.fileOf[key])
 			}
-			merged[key], c.fileOf[key] = value, name
+			merged[key], fl.fileOf[key] = value, name
 		}
 	}
 	return merged, nil
@@ -129,33 +129,33 @@ func (c *Flags) mergeCommandConfigs() (map[string]string, error) {
 
 // LoadSecurity applies only the security settings of the --command-config files, and reports whether they enable TLS. It is for
 // commands that contact only an admin listener.
-func (c *Flags) LoadSecurity(cmd *cobra.Command) (usesTLS bool, err error) {
-	c.Stderr = cmd.ErrOrStderr()
-	values, err := c.mergeCommandConfigs()
+func (fl *Flags) LoadSecurity(cmd *cobra.Command) (usesTLS bool, err error) {
+	fl.Stderr = cmd.ErrOrStderr()
+	values, err := fl.mergeCommandConfigs()
 	if err == nil {
-		err = c.setSecurity(values)
+		err = fl.setSecurity(values)
 	}
-	return c.security.TLS, err
+	return fl.security.TLS, err
 }
 
-func (c *Flags) setSecurity(values map[string]string) (err error) {
-	if c.security, err = clientauth.Parse(values); err != nil {
-		return usage.Errorf("--command-config %s: %w", strings.Join(slices.Compact(slices.Sorted(maps.Values(c.fileOf))), ", "), err)
+func (fl *Flags) setSecurity(values map[string]string) (err error) {
+	if fl.security, err = clientauth.Parse(values); err != nil {
+		return usage.Errorf("--command-config %s: %w", strings.Join(slices.Compact(slices.Sorted(maps.Values(fl.fileOf))), ", "), err)
 	}
-	c.security.ClientID = defaultClientID
-	c.security.Name = "this command"
-	c.security.Flag = "--command-config"
-	c.adminToken = values["admin.token"]
+	fl.security.ClientID = defaultClientID
+	fl.security.Name = "this command"
+	fl.security.Flag = "--command-config"
+	fl.adminToken = values["admin.token"]
 	return nil
 }
 
 // loadCommandConfigs applies the --command-config files. Flags override them.
-func (c *Flags) loadCommandConfigs(cmd *cobra.Command) error {
-	values, err := c.mergeCommandConfigs()
+func (fl *Flags) loadCommandConfigs(cmd *cobra.Command) error {
+	values, err := fl.mergeCommandConfigs()
 	if err != nil {
 		return err
 	}
-	c.settings = values
+	fl.settings = values
 	var unknown []string
 	ineffective := map[string][]string{} // the keys without effect, by file name
 	// Apply the keys in sorted order, so that delivery.timeout.ms overrides default.api.timeout.ms.
@@ -163,31 +163,31 @@ func (c *Flags) loadCommandConfigs(cmd *cobra.Command) error {
 		switch apply := keySetters[key]; {
 		case registryKeyPattern.MatchString(key) && cmd.Flags().Lookup(registryFlag) != nil: // Flags.Registry reads these keys later
 		case isUnusedKey(key, values):
-			ineffective[c.fileOf[key]] = append(ineffective[c.fileOf[key]], output.SafeName(key))
+			ineffective[fl.fileOf[key]] = append(ineffective[fl.fileOf[key]], output.SafeName(key))
 		case slices.Contains(securityKeys, key):
 			if values["security.protocol"] == "" && key != "admin.token" {
-				return commandConfigError(c.fileOf[key], fmt.Errorf("%s is set, but security.protocol is not; add one of %s", key, strings.Join(clientauth.Protocols, ", ")))
+				return commandConfigError(fl.fileOf[key], fmt.Errorf("%s is set, but security.protocol is not; add one of %s", key, strings.Join(clientauth.Protocols, ", ")))
 			}
 		case apply != nil:
-			if err := apply(c, cmd, values[key]); err != nil {
-				return commandConfigError(c.fileOf[key], fmt.Errorf("%s=%s: %w", key, output.SafeName(values[key]), err))
+			if err := apply(fl, cmd, values[key]); err != nil {
+				return commandConfigError(fl.fileOf[key], fmt.Errorf("%s=%s: %w", key, output.SafeName(values[key]), err))
 			}
 		default:
 			unknown = append(unknown, key)
 		}
 	}
 	for _, key := range unknown {
-		if refused := c.reportUnknownKey(key, values[key]); refused != nil {
-			err = errors.Join(err, commandConfigError(c.fileOf[key], refused))
+		if refused := fl.reportUnknownKey(key, values[key]); refused != nil {
+			err = errors.Join(err, commandConfigError(fl.fileOf[key], refused))
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(ineffective)) {
-		c.Notef("warning: %s: no effect on this command: %s", name, strings.Join(ineffective[name], ", "))
+		fl.Notef("warning: %s: no effect on this command: %s", name, strings.Join(ineffective[name], ", "))
 	}
 	if err != nil {
 		return err
 	}
-	return c.setSecurity(values)
+	return fl.setSecurity(values)
 }
 
 // isUnusedKey reports whether a known key has no effect, given the other values.
@@ -210,7 +210,7 @@ func isUnusedKey(key string, values map[string]string) bool {
 
 // reportUnknownKey warns about a key or rejects it. It never prints the value, which may
 // be a password.
-func (c *Flags) reportUnknownKey(key, value string) error {
+func (fl *Flags) reportUnknownKey(key, value string) error {
 	near := config.NearestOf(strings.ToLower(key), slices.Concat(slices.Sorted(maps.Keys(keySetters)), slices.Sorted(slices.Values(securityKeys)), ineffectiveKeys))
 	hint := ""
 	if near != "" {
@@ -219,10 +219,10 @@ func (c *Flags) reportUnknownKey(key, value string) error {
 	switch {
 	case securityKeyPattern.MatchString(key), near == "security.protocol":
 		return fmt.Errorf("the security setting %s%s is not supported; remove it", output.SafeName(key), hint)
-	case c.bootstrapFrom < fromFile && (addressKeyPattern.MatchString(key) || hostPortPattern.MatchString(value) || near == "bootstrap.servers"):
+	case fl.bootstrapFrom < fromFile && (addressKeyPattern.MatchString(key) || hostPortPattern.MatchString(value) || near == "bootstrap.servers"):
 		return fmt.Errorf("unknown key %s%s; name the cluster with a line bootstrap.servers=HOST:PORT, or with -b", output.SafeName(key), hint)
 	}
-	c.Notef("warning: %s: unknown key %s%s is ignored", c.fileOf[key], output.SafeName(key), hint)
+	fl.Notef("warning: %s: unknown key %s%s is ignored", fl.fileOf[key], output.SafeName(key), hint)
 	return nil
 }
 

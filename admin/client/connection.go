@@ -63,23 +63,23 @@ func AllowZoneRouting() kgo.Opt { return kgo.SoftwareNameAndVersion(api.CLIClien
 
 // Connect creates a client. The returned context ends with ctx or with an abort.
 // The client outlives ctx, so a consumer can still commit after a signal.
-func (c *Flags) Connect(ctx context.Context, opts ...kgo.Opt) (context.Context, *Connection, error) {
+func (fl *Flags) Connect(ctx context.Context, opts ...kgo.Opt) (context.Context, *Connection, error) {
 	life, endLife := context.WithCancelCause(context.WithoutCancel(ctx))
 	ctx, cancel := context.WithCancelCause(ctx)
-	conn := &Connection{Flags: c, Life: life, Abort: func(err error) { endLife(err); cancel(err) }}
+	conn := &Connection{Flags: fl, Life: life, Abort: func(err error) { endLife(err); cancel(err) }}
 	base := []kgo.Opt{
-		kgo.SeedBrokers(c.brokers.seeds(c.Seeds)...), kgo.ClientID(defaultClientID), kgo.WithContext(life), kgo.Dialer(conn.dial), kgo.DisableClientMetrics(),
+		kgo.SeedBrokers(fl.brokers.seeds(fl.Seeds)...), kgo.ClientID(defaultClientID), kgo.WithContext(life), kgo.Dialer(conn.dial), kgo.DisableClientMetrics(),
 		kgo.SoftwareNameAndVersion(api.CLISoftwareName, "unknown"),
-		kgo.RetryTimeout(c.Timeout), kgo.RequestRetries(3), kgo.RequestTimeoutOverhead(min(max(c.Timeout/3, 10*time.Second), 15*time.Minute)),
+		kgo.RetryTimeout(fl.Timeout), kgo.RequestRetries(3), kgo.RequestTimeoutOverhead(min(max(fl.Timeout/3, 10*time.Second), 15*time.Minute)),
 		// Short pauses let a command notice a restarted broker well within --timeout.
 		kgo.MetadataMinAge(time.Second),
 		kgo.RetryBackoffFn(func(fails int) time.Duration { return time.Duration(min(max(fails, 1), 4)) * 250 * time.Millisecond }),
 	}
-	if c.security.Mechanism != nil {
-		base = append(base, kgo.SASL(c.security.Mechanism))
+	if fl.security.Mechanism != nil {
+		base = append(base, kgo.SASL(fl.security.Mechanism))
 	}
 	var err error
-	if conn.Client, err = kgo.NewClient(slices.Concat(base, opts, c.fileOptions)...); err != nil {
+	if conn.Client, err = kgo.NewClient(slices.Concat(base, opts, fl.fileOptions)...); err != nil {
 		conn.Abort(nil)
 		return nil, nil, usage.Errorf("%w", err)
 	}
@@ -188,8 +188,8 @@ func isLocalConnection(socket net.Conn) bool {
 
 // TimeoutMillis returns the value for a request's timeout field. It is a little less than --timeout, so that the broker's more
 // specific error arrives before the client gives up.
-func (c *Flags) TimeoutMillis() int32 {
-	return int32(min((c.Timeout - min(c.Timeout/10, time.Second)).Milliseconds(), math.MaxInt32))
+func (fl *Flags) TimeoutMillis() int32 {
+	return int32(min((fl.Timeout - min(fl.Timeout/10, time.Second)).Milliseconds(), math.MaxInt32))
 }
 
 func (conn *Connection) Admin() *kadm.Client {
@@ -199,13 +199,13 @@ func (conn *Connection) Admin() *kadm.Client {
 }
 
 // WithAdmin is WithConn with a Kafka admin client.
-func (c *Flags) WithAdmin(ctx context.Context, do func(context.Context, *kadm.Client) error) error {
-	return c.WithConn(ctx, func(ctx context.Context, conn *Connection) error { return do(ctx, conn.Admin()) })
+func (fl *Flags) WithAdmin(ctx context.Context, do func(context.Context, *kadm.Client) error) error {
+	return fl.WithConn(ctx, func(ctx context.Context, conn *Connection) error { return do(ctx, conn.Admin()) })
 }
 
 // runWithNewClient runs do once, with a new client.
-func (c *Flags) runWithNewClient(ctx context.Context, deadline time.Time, do func(context.Context, *Connection) error) error {
-	ctx, conn, err := c.Connect(ctx)
+func (fl *Flags) runWithNewClient(ctx context.Context, deadline time.Time, do func(context.Context, *Connection) error) error {
+	ctx, conn, err := fl.Connect(ctx)
 	if err != nil {
 		return err
 	}
@@ -213,9 +213,9 @@ func (c *Flags) runWithNewClient(ctx context.Context, deadline time.Time, do fun
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	late := &ExplainedError{TimedOut: true, Err: fmt.Errorf("%s: %s gave no answer within %s; check that the broker runs and that this is its Kafka listener, or raise --timeout",
-		kerr.RequestTimedOut.Message, c.Bootstrap, c.Timeout)}
+		kerr.RequestTimedOut.Message, fl.Bootstrap, fl.Timeout)}
 	// Abort the client after the deadline, because kgo ignores the request's context during its handshake.
-	defer time.AfterFunc(time.Until(deadline)+diagnosisTimeout, func() { conn.Abort(cmp.Or(c.brokers.downBrokerError(), error(late))) }).Stop()
+	defer time.AfterFunc(time.Until(deadline)+diagnosisTimeout, func() { conn.Abort(cmp.Or(fl.brokers.downBrokerError(), error(late))) }).Stop()
 	if err = conn.findLiveSeed(ctx); err == nil {
 		err = conn.verifyAdminCluster(ctx)
 	}
@@ -227,27 +227,27 @@ func (c *Flags) runWithNewClient(ctx context.Context, deadline time.Time, do fun
 		return nil
 	case conn.Failure() != nil:
 		return conn.Failure()
-	case c.cluster.id() == "" && c.brokers.anySecurityFailure() != nil:
-		return &ExplainedError{Err: c.brokers.anySecurityFailure()}
-	case c.cluster.id() == "" && conn.lastClosedBy.Load() != nil && ctx.Err() == nil:
-		return cmp.Or(c.askDisconnectReason(ctx, *conn.lastClosedBy.Load()), err)
+	case fl.cluster.id() == "" && fl.brokers.anySecurityFailure() != nil:
+		return &ExplainedError{Err: fl.brokers.anySecurityFailure()}
+	case fl.cluster.id() == "" && conn.lastClosedBy.Load() != nil && ctx.Err() == nil:
+		return cmp.Or(fl.askDisconnectReason(ctx, *conn.lastClosedBy.Load()), err)
 	case errors.Is(ctx.Err(), context.DeadlineExceeded) && !errors.As(err, new(*ExplainedError)) && !errors.As(err, new(*kerr.Error)):
-		return cmp.Or(conn.LastDialError(), c.brokers.downBrokerError(), error(late))
+		return cmp.Or(conn.LastDialError(), fl.brokers.downBrokerError(), error(late))
 	}
 	return err
 }
 
 // askDisconnectReason asks a node why it closed this client's connection. It returns nil if no
 // node answers at address.
-func (c *Flags) askDisconnectReason(ctx context.Context, address string) error {
-	if c.security.Dial != nil {
+func (fl *Flags) askDisconnectReason(ctx context.Context, address string) error {
+	if fl.security.Dial != nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	mesh := peer.New(peer.TCP{}, peer.Identity{Node: cluster.NoBroker, Version: c.Version})
+	mesh := peer.New(peer.TCP{}, peer.Identity{Node: cluster.NoBroker, Version: fl.Version})
 	defer mesh.Close()
-	mesh.SetSecurity(peer.Security{Credentials: c.peerCredentials})
+	mesh.SetSecurity(peer.Security{Credentials: fl.peerCredentials})
 	node, err := peer.Call[report.ProbeResult](ctx, mesh, peer.Endpoint{Node: cluster.NoBroker, Address: address}, report.ProbeMethod, report.ProbeRequest{})
 	if err == nil && !node.Serving {
 		return &ExplainedError{Err: fmt.Errorf("%s: node %d at %s runs but serves no clients: %s. A node that is starting waits while there is no quorum; see its log",

@@ -28,14 +28,14 @@ func FlagsWithDialer(dial Dialer, bootstrap string, timeout time.Duration) *Flag
 }
 
 // DefaultPrincipal is clientauth.Config.DefaultPrincipal for the command's login.
-func (c *Flags) DefaultPrincipal() (principal string, byCertificate bool) {
-	return c.security.DefaultPrincipal()
+func (fl *Flags) DefaultPrincipal() (principal string, byCertificate bool) {
+	return fl.security.DefaultPrincipal()
 }
 
 // peerCredentials returns the credentials of a direct call to a node. Only super users and node
 // principals get an answer.
-func (c *Flags) peerCredentials(peer.Endpoint) (creds peer.Credentials, controller bool) {
-	s := c.security
+func (fl *Flags) peerCredentials(peer.Endpoint) (creds peer.Credentials, controller bool) {
+	s := fl.security
 	creds.Login = s.Mechanism
 	if s.TLS {
 		creds.TLS = func(ctx context.Context, socket net.Conn, host string) (net.Conn, error) {
@@ -46,15 +46,15 @@ func (c *Flags) peerCredentials(peer.Endpoint) (creds peer.Credentials, controll
 }
 
 // DoAdminRequest sends a request to an admin listener. The request's context bounds it.
-func (c *Flags) DoAdminRequest(req *http.Request) (*http.Response, error) {
+func (fl *Flags) DoAdminRequest(req *http.Request) (*http.Response, error) {
 	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DialContext: clientauth.DialHost, DisableKeepAlives: true}
-	s := c.security
+	s := fl.security
 	if req.URL.Scheme == "https" {
 		if s.Stores != nil {
 			transport.TLSClientConfig = s.Stores.ClientConfig(req.URL.Hostname())
 		}
-		if c.adminToken != "" {
-			req.Header.Set("Authorization", "Bearer "+c.adminToken)
+		if fl.adminToken != "" {
+			req.Header.Set("Authorization", "Bearer "+fl.adminToken)
 		}
 	}
 	resp, err := transport.RoundTrip(req)
@@ -66,7 +66,7 @@ func (c *Flags) DoAdminRequest(req *http.Request) (*http.Response, error) {
 	}
 	switch {
 	case resp.StatusCode == http.StatusBadRequest && req.URL.Scheme == "http":
-		if c.security.SpeaksTLS(req.Context(), req.URL.Host) {
+		if fl.security.SpeaksTLS(req.Context(), req.URL.Host) {
 			err = fmt.Errorf("the admin listener uses TLS; give --admin https://%s, and its authority in --command-config", req.URL.Host)
 		}
 	case resp.StatusCode == http.StatusUnauthorized, resp.StatusCode == http.StatusForbidden:

@@ -135,13 +135,13 @@ func (b *brokerTracker) seeds(given []string) []string {
 }
 
 // CanFailOver reports whether failover is possible: a broker has answered, and more than one broker is known.
-func (c *Flags) CanFailOver() bool {
-	return c.brokers.hasSeveralBrokers() || len(c.Seeds) > 1 && c.cluster.id() != ""
+func (fl *Flags) CanFailOver() bool {
+	return fl.brokers.hasSeveralBrokers() || len(fl.Seeds) > 1 && fl.cluster.id() != ""
 }
 
 // IsFailoverError reports whether err may go away once another broker has taken over.
-func (c *Flags) IsFailoverError(err error) bool {
-	if err == nil || !c.CanFailOver() || errors.As(err, new(*ExplainedError)) {
+func (fl *Flags) IsFailoverError(err error) bool {
+	if err == nil || !fl.CanFailOver() || errors.As(err, new(*ExplainedError)) {
 		return false
 	}
 	err = FirstBrokerError(err)
@@ -158,15 +158,15 @@ func ConnectionLost(err error) bool {
 
 // WithConn runs do within --timeout. During a failover it runs do again, with a new
 // client that has no stale leaders or coordinators.
-func (c *Flags) WithConn(ctx context.Context, do func(context.Context, *Connection) error) error {
-	defer c.NoteIfSlow("an answer from " + c.Bootstrap)()
+func (fl *Flags) WithConn(ctx context.Context, do func(context.Context, *Connection) error) error {
+	defer fl.NoteIfSlow("an answer from " + fl.Bootstrap)()
 	for began := time.Now(); ; {
 		last := time.Since(began) > failoverTimeout
-		err := c.runWithNewClient(ctx, began.Add(c.Timeout), do)
-		if !c.IsFailoverError(err) {
+		err := fl.runWithNewClient(ctx, began.Add(fl.Timeout), do)
+		if !fl.IsFailoverError(err) {
 			return err
 		}
-		if last || time.Since(began)+RetryPause > c.Timeout || !Pause(ctx, RetryPause) {
+		if last || time.Since(began)+RetryPause > fl.Timeout || !Pause(ctx, RetryPause) {
 			if dial, ok := errors.AsType[*net.OpError](FirstBrokerError(err)); ok {
 				remedy := "see `strandline cluster status`"
 				if errors.As(FirstBrokerError(err), new(*advertisedError)) {

@@ -53,13 +53,13 @@ func DescribeMembersCommand(group string) string {
 // WithGroupCoordinator is WithConn for requests to a group's coordinator, or to all
 // coordinators if group is "". It retries do while __consumer_offsets is being
 // created or loaded.
-func (c *Flags) WithGroupCoordinator(ctx context.Context, group string, do func(context.Context, *Connection) error) error {
-	return c.WithConn(ctx, func(ctx context.Context, conn *Connection) error {
+func (fl *Flags) WithGroupCoordinator(ctx context.Context, group string, do func(context.Context, *Connection) error) error {
+	return fl.WithConn(ctx, func(ctx context.Context, conn *Connection) error {
 		tick := time.NewTicker(200 * time.Millisecond)
 		defer tick.Stop()
 		for {
 			err := do(ctx, conn)
-			if group != "" && err != nil && c.cluster.id() != "" && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+			if group != "" && err != nil && fl.cluster.id() != "" && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 				return diagnoseGroupTimeout(ctx, conn.Admin(), group, err)
 			}
 			if !errors.Is(err, kerr.CoordinatorNotAvailable) && !errors.Is(err, kerr.CoordinatorLoadInProgress) && !errors.Is(err, kerr.NotCoordinator) {

@@ -21,7 +21,7 @@ var ErrNoRegistry = errors.New("the cluster has no schema registry; set schema.r
 
 // builtinRegistryTransport carries REST requests to the cluster's own registry. They travel over a Kafka
 // listener, so the caller's login applies and no further port is needed.
-func (c *Flags) builtinRegistryTransport() http.RoundTripper { return registryTunnel{c} }
+func (fl *Flags) builtinRegistryTransport() http.RoundTripper { return registryTunnel{fl} }
 
 type registryTunnel struct{ flags *Flags }
 

@@ -22,31 +22,31 @@ const (
 var registryKeyPattern = regexp.MustCompile(`^(schema\.registry\.(url|ssl\..+)|(schema\.registry\.)?(basic\.auth\.(user\.info|credentials\.source)|bearer\.auth\.(token|credentials\.source|issuer\.endpoint\.url|client\.(id|secret)|scope)))$`)
 
 // AddRegistryFlag gives cmd and its subcommands the flag --schema-registry.
-func (c *Flags) AddRegistryFlag(cmd *cobra.Command) {
-	cmd.PersistentFlags().StringVar(&c.registryURL, registryFlag, "", "`URL` of a schema registry (default: schema.registry.url in --command-config, else the cluster's own)")
+func (fl *Flags) AddRegistryFlag(cmd *cobra.Command) {
+	cmd.PersistentFlags().StringVar(&fl.registryURL, registryFlag, "", "`URL` of a schema registry (default: schema.registry.url in --command-config, else the cluster's own)")
 	usage.RejectConflictingRepeats(cmd.PersistentFlags(), registryFlag)
 }
 
 // Registry returns a client of the registry that --schema-registry or schema.registry.url
 // names, or else of the cluster's own. It connects at its first request. Timeout bounds each request.
-func (c *Flags) Registry() (*sr.Client, error) {
-	if urls := cmp.Or(c.registryURL, c.settings[registryPrefix+"url"]); urls != "" {
-		return c.externalRegistry(urls, c.settings)
+func (fl *Flags) Registry() (*sr.Client, error) {
+	if urls := cmp.Or(fl.registryURL, fl.settings[registryPrefix+"url"]); urls != "" {
+		return fl.externalRegistry(urls, fl.settings)
 	}
-	return c.registryOptions().WithTransport(c.builtinRegistryTransport(), sr.URLs("http://cluster"))
+	return fl.registryOptions().WithTransport(fl.builtinRegistryTransport(), sr.URLs("http://cluster"))
 }
 
 // RegistryAt returns a client for an additional schema registry at urls. Its login and TLS settings come only from the optional
 // file, so the credentials in --command-config are never sent to that registry.
-func (c *Flags) RegistryAt(urls, file string) (*sr.Client, error) {
+func (fl *Flags) RegistryAt(urls, file string) (*sr.Client, error) {
 	if file == "" {
-		return c.externalRegistry(urls, nil)
+		return fl.externalRegistry(urls, nil)
 	}
 	settings, err := readProperties(file)
 	if err != nil {
 		return nil, err
 	}
-	return c.externalRegistry(urls, settings)
+	return fl.externalRegistry(urls, settings)
 }
 
 // RegistryFromSettings returns a client of the registry that the settings name in schema.registry.url.
@@ -54,12 +54,12 @@ func RegistryFromSettings(settings map[string]string, timeout time.Duration) (*s
 	return (&Flags{Timeout: timeout}).externalRegistry(settings[registryPrefix+"url"], settings)
 }
 
-func (c *Flags) registryOptions() registryclient.Options {
-	return registryclient.Options{UserAgent: "strandline/" + c.Version, Timeout: c.Timeout, TimeoutHint: " (--timeout)"}
+func (fl *Flags) registryOptions() registryclient.Options {
+	return registryclient.Options{UserAgent: "strandline/" + fl.Version, Timeout: fl.Timeout, TimeoutHint: " (--timeout)"}
 }
 
-func (c *Flags) externalRegistry(urls string, settings map[string]string) (*sr.Client, error) {
-	registry, err := c.registryOptions().New(urls, settings)
+func (fl *Flags) externalRegistry(urls string, settings map[string]string) (*sr.Client, error) {
+	registry, err := fl.registryOptions().New(urls, settings)
 	if err != nil {
 		return nil, usage.Errorf("%w", err)
 	}

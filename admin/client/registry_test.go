@@ -59,7 +59,7 @@ func TestRegistryLoginAndTLS(t *testing.T) {
 
 type roundTripper func(*http.Request) (*http.Response, error)
 
-func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
+func (rt roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return rt(r) }
 
 func TestRegistryRequestsWaitOutAChangeOfLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -27,13 +27,13 @@ func readProperties(file string) (map[string]string, error) {
 
 // ReadSourceConfig reads the settings with which brokers log in at a mirror's source and its schema registry.
 // The result has only security settings, and names no file.
-func (c *Flags) ReadSourceConfig(file string) (map[string]string, error) {
+func (fl *Flags) ReadSourceConfig(file string) (map[string]string, error) {
 	values, err := readProperties(file)
 	if err != nil {
 		return nil, err
 	}
 	invalid := func(err error) error { return usage.Errorf("--source-config %s: %w", output.ShellQuote(file), err) }
-	unknown := &Flags{Stderr: c.Stderr, bootstrapFrom: fromFlag, fileOf: map[string]string{}}
+	unknown := &Flags{Stderr: fl.Stderr, bootstrapFrom: fromFlag, fileOf: map[string]string{}}
 	kept := map[string]string{}
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		switch {

@@ -25,34 +25,34 @@ var ErrStatusUnsupported = errors.New("the broker does not offer this page on it
 
 // GetJSON reads a status response over the Kafka listener. It uses the admin listener if
 // the user names one or the broker serves the path only there.
-func (c *Flags) GetJSON(ctx context.Context, path string, into any) error {
-	if c.Admin == "" {
-		if err := c.GetStatus(ctx, path, into); !errors.Is(err, ErrStatusUnsupported) {
+func (fl *Flags) GetJSON(ctx context.Context, path string, into any) error {
+	if fl.Admin == "" {
+		if err := fl.GetStatus(ctx, path, into); !errors.Is(err, ErrStatusUnsupported) {
 			return err
 		}
 	}
-	return c.GetFromAdmin(ctx, path, into)
+	return fl.GetFromAdmin(ctx, path, into)
 }
 
 // GetStatus reads a status response over the Kafka listener.
-func (c *Flags) GetStatus(ctx context.Context, path string, into any) error {
-	return c.getStatus(ctx, path, into, (*Connection).FirstStatusResponse)
+func (fl *Flags) GetStatus(ctx context.Context, path string, into any) error {
+	return fl.getStatus(ctx, path, into, (*Connection).FirstStatusResponse)
 }
 
 // GetStatusFromOneBroker is GetStatus for a request that starts work on a broker, so it asks only one broker.
-func (c *Flags) GetStatusFromOneBroker(ctx context.Context, path string, into any) error {
-	return c.getStatus(ctx, path, into, func(conn *Connection, ctx context.Context, path string) (*report.StatusResponse, error) {
+func (fl *Flags) GetStatusFromOneBroker(ctx context.Context, path string, into any) error {
+	return fl.getStatus(ctx, path, into, func(conn *Connection, ctx context.Context, path string) (*report.StatusResponse, error) {
 		return requestStatus(ctx, conn.SeedBrokers()[0], path)
 	})
 }
 
-func (c *Flags) getStatus(ctx context.Context, path string, into any, ask func(*Connection, context.Context, string) (*report.StatusResponse, error)) error {
-	return c.WithConn(ctx, func(ctx context.Context, conn *Connection) error {
+func (fl *Flags) getStatus(ctx context.Context, path string, into any, ask func(*Connection, context.Context, string) (*report.StatusResponse, error)) error {
+	return fl.WithConn(ctx, func(ctx context.Context, conn *Connection) error {
 		response, err := ask(conn, ctx, path)
 		if err != nil {
 			return err
 		}
-		c.Stale = response.Stale
+		fl.Stale = response.Stale
 		switch u, _ := url.Parse(path); response.Status {
 		case http.StatusOK:
 			return json.Unmarshal(response.Body, into)
@@ -171,22 +171,22 @@ func requestStatus(ctx context.Context, broker kmsg.Requestor, path string) (*re
 }
 
 // WarnIfIncomplete warns if the latest status response is stale or lacks some brokers' parts.
-func (c *Flags) WarnIfIncomplete(unanswered []report.UnansweredBroker) {
-	if c.Stale {
-		c.Notef("warning: the broker reaches no controller, so this may be out of date; see `strandline cluster status`")
+func (fl *Flags) WarnIfIncomplete(unanswered []report.UnansweredBroker) {
+	if fl.Stale {
+		fl.Notef("warning: the broker reaches no controller, so this may be out of date; see `strandline cluster status`")
 	}
 	for _, u := range unanswered {
-		c.Notef("warning: broker %d did not answer, so its replicas are not included: %s", u.Broker, u.Error)
+		fl.Notef("warning: broker %d did not answer, so its replicas are not included: %s", u.Broker, u.Error)
 	}
 }
 
 // Command returns a strandline command line made of args and the connection flags needed to reach the current cluster.
-func (c *Flags) Command(args string) string {
-	if c.bootstrapFrom >= fromFile {
-		args += " -b " + output.ShellQuote(c.Bootstrap)
+func (fl *Flags) Command(args string) string {
+	if fl.bootstrapFrom >= fromFile {
+		args += " -b " + output.ShellQuote(fl.Bootstrap)
 	}
-	for _, name := range c.commandConfigs {
-		if c.security.Protocol() != config.Plaintext {
+	for _, name := range fl.commandConfigs {
+		if fl.security.Protocol() != config.Plaintext {
 			args += " --command-config " + output.ShellQuote(name)
 		}
 	}

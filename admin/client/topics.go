@@ -17,8 +17,8 @@ func UnknownPartitionError(topic string, partition int32, partitionCount int) er
 }
 
 // FindTopic reads a topic's metadata.
-func (c *Flags) FindTopic(ctx context.Context, name string) (t kadm.TopicDetail, err error) {
-	err = c.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) error {
+func (fl *Flags) FindTopic(ctx context.Context, name string) (t kadm.TopicDetail, err error) {
+	err = fl.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) error {
 		topics, err := adm.ListTopicsWithInternal(ctx, name)
 		if err == nil {
 			t, err = TopicByName(topics, name)

@@ -15,11 +15,11 @@ const (
 	watchInterval  = 50 * time.Millisecond
 )
 
-func (c *Flags) WaitNoticeDelay() time.Duration { return min(maxNoticeDelay, c.Timeout/2) }
+func (fl *Flags) WaitNoticeDelay() time.Duration { return min(maxNoticeDelay, fl.Timeout/2) }
 
 // NoteIfSlow prints what the command is waiting for, unless done is called soon.
-func (c *Flags) NoteIfSlow(waitingFor string) (done func() bool) {
-	return time.AfterFunc(c.ExpectedWait+c.WaitNoticeDelay(), func() { c.Notef("waiting for %s", waitingFor) }).Stop
+func (fl *Flags) NoteIfSlow(waitingFor string) (done func() bool) {
+	return time.AfterFunc(fl.ExpectedWait+fl.WaitNoticeDelay(), func() { fl.Notef("waiting for %s", waitingFor) }).Stop
 }
 
 // Watchdog applies --timeout to a command that may run for any length of time. It

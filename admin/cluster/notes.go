@@ -30,11 +30,11 @@ func CollectNodeProblems(nodes []report.Node) (all Notes) {
 	return all
 }
 
-func (all *Notes) Add(id cluster.BrokerID, text string) {
-	if at := slices.IndexFunc(*all, func(n Note) bool { return n.Text == text }); at >= 0 {
-		(*all)[at].Nodes = append((*all)[at].Nodes, id)
+func (no *Notes) Add(id cluster.BrokerID, text string) {
+	if at := slices.IndexFunc(*no, func(n Note) bool { return n.Text == text }); at >= 0 {
+		(*no)[at].Nodes = append((*no)[at].Nodes, id)
 	} else if text != "" {
-		*all = append(*all, Note{[]cluster.BrokerID{id}, text})
+		*no = append(*no, Note{[]cluster.BrokerID{id}, text})
 	}
 }
 

@@ -31,8 +31,8 @@ const (
 )
 
 // addDevDefaults adds the defaults of --dev to the keys that the user has set.
-func (l *mergedConfig) addDevDefaults(d Dev) error {
-	set := l.set
+func (m *mergedConfig) addDevDefaults(d Dev) error {
+	set := m.set
 	if p := set[storeKey]; d.Temporary && p.Value != "" {
 		return fmt.Errorf("%s is set by %s, but the data of --dev is temporary, so the store would stay claimed by a cluster that is gone; "+
 			"add --data-dir FOLDER, or remove the key", storeKey, p.where)
@@ -44,18 +44,18 @@ func (l *mergedConfig) addDevDefaults(d Dev) error {
 		// This cluster outlives the stop. Records that moved to a temporary tier would be lost.
 		delete(defaults, storeKey)
 		delete(defaults, tierCompactedKey)
-		l.warn(storeKey, "log.dirs and metadata.log.dir stay after the stop, so --dev gives them no temporary tier; --data-dir gives them one that stays")
+		m.warn(storeKey, "log.dirs and metadata.log.dir stay after the stop, so --dev gives them no temporary tier; --data-dir gives them one that stays")
 	case logs:
-		l.warn("log.dirs", "log.dirs %s", staysAlone)
+		m.warn("log.dirs", "log.dirs %s", staysAlone)
 	case metadata:
-		l.warn("metadata.log.dir", "metadata.log.dir %s", staysAlone)
+		m.warn("metadata.log.dir", "metadata.log.dir %s", staysAlone)
 	}
 	for key, value := range defaults {
 		if !overrides(set, key) {
 			set[key] = Property{Value: value, Source: devSource, where: devSource}
 		}
 	}
-	l.warnOfAdvertisedDefault(d)
+	m.warnOfAdvertisedDefault(d)
 	return nil
 }
 
@@ -132,11 +132,11 @@ func (d Dev) advertisedHost(set map[string]Property, listenerHost string) string
 
 // warnOfAdvertisedDefault warns if a container that was set up for Kafka advertises a default.
 // No default suits both the host and other containers.
-func (l *mergedConfig) warnOfAdvertisedDefault(d Dev) {
-	advertised := l.set["advertised.listeners"]
-	forKafka := slices.ContainsFunc(slices.Collect(maps.Values(l.set)), isFromKafkaVariable)
+func (m *mergedConfig) warnOfAdvertisedDefault(d Dev) {
+	advertised := m.set["advertised.listeners"]
+	forKafka := slices.ContainsFunc(slices.Collect(maps.Values(m.set)), isFromKafkaVariable)
 	if d.HostName != "" && forKafka && advertised.Source == devSource {
-		l.warn("advertised.listeners", "the broker advertises %s; if clients cannot reach that, set "+
+		m.warn("advertised.listeners", "the broker advertises %s; if clients cannot reach that, set "+
 			"KAFKA_ADVERTISED_LISTENERS, with localhost for the host or the service's name for other containers",
 			advertised.Value)
 	}

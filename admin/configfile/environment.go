@@ -31,8 +31,8 @@ func isServiceLink(name, value string) bool {
 }
 
 // setFromVariable gives a key the value of an environment variable.
-func (l *mergedConfig) setFromVariable(key, name, value string) {
-	l.set[key] = Property{Value: strings.TrimSpace(value), Source: "environment " + name, where: "the environment variable " + name}
+func (m *mergedConfig) setFromVariable(key, name, value string) {
+	m.set[key] = Property{Value: strings.TrimSpace(value), Source: "environment " + name, where: "the environment variable " + name}
 }
 
 // keyOfVariable converts a lower-cased environment variable name to a config key. As in Kafka's container image, "_" becomes ".",
@@ -42,7 +42,7 @@ var keyOfVariable = strings.NewReplacer("scram_sha_", "scram-sha-", "___", "-", 
 // readEnvironment adds the keys that environment variables set. Other programs use
 // the same prefix, so a variable that resembles no key only causes a warning. A
 // likely typo is kept, and validation then rejects it with the nearest key.
-func (l *mergedConfig) readEnvironment(environ []string) {
+func (m *mergedConfig) readEnvironment(environ []string) {
 	for _, pair := range environ {
 		name, value, _ := strings.Cut(pair, "=")
 		rest, ours := strings.CutPrefix(name, envPrefix)
@@ -52,13 +52,13 @@ func (l *mergedConfig) readEnvironment(environ []string) {
 		case !ours:
 		case !known && (nonConfigVariable.MatchString(rest) || isServiceLink(name, value)):
 		case config.ResemblesKey(key):
-			l.setFromVariable(key, name, value)
+			m.setFromVariable(key, name, value)
 		default:
 			hint := ""
 			if near := config.NearestKey(key, config.BrokerScope); near != "" {
 				hint = "; did you mean " + envPrefix + strings.ToUpper(strings.ReplaceAll(near, ".", "_")) + "?"
 			}
-			l.warnNoEffect(key, "the environment variable %s has no effect: %s is not a known key%s", name, key, hint)
+			m.warnNoEffect(key, "the environment variable %s has no effect: %s is not a known key%s", name, key, hint)
 		}
 	}
 }

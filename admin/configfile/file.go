@@ -20,7 +20,7 @@ type setting struct {
 }
 
 // readFile adds the keys of a file. If the file sets a key twice, the later value wins.
-func (l *mergedConfig) readFile(name string) error {
+func (m *mergedConfig) readFile(name string) error {
 	settings, err := parseFile(name)
 	if err != nil {
 		return fmt.Errorf("--config %s: %w", name, err)
@@ -29,17 +29,17 @@ func (l *mergedConfig) readFile(name string) error {
 	for _, s := range settings {
 		s.key, s.value = strings.ToLower(strings.TrimSpace(s.key)), strings.TrimSpace(s.value)
 		if s.null {
-			l.warnNoEffect(s.key, "%s in line %d of %s has no effect: it has no value; give it one or remove the line", s.key, s.line, name)
+			m.warnNoEffect(s.key, "%s in line %d of %s has no effect: it has no value; give it one or remove the line", s.key, s.line, name)
 			continue
 		}
 		if earlier, ok := seen[s.key]; ok && earlier.value != s.value {
-			l.warnNoEffect(s.key, "%s in line %d of %s has no effect: line %d sets it again", s.key, earlier.line, name, s.line)
+			m.warnNoEffect(s.key, "%s in line %d of %s has no effect: line %d sets it again", s.key, earlier.line, name, s.line)
 		}
 		if s.warning != "" {
-			l.warn(s.key, "%s in line %d of %s: %s", s.key, s.line, name, s.warning)
+			m.warn(s.key, "%s in line %d of %s: %s", s.key, s.line, name, s.warning)
 		}
 		seen[s.key] = s
-		l.set[s.key] = Property{Value: s.value, Source: "file " + name, where: fmt.Sprintf("line %d of %s", s.line, name)}
+		m.set[s.key] = Property{Value: s.value, Source: "file " + name, where: fmt.Sprintf("line %d of %s", s.line, name)}
 	}
 	return nil
 }

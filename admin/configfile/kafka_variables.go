@@ -19,7 +19,7 @@ var jaasOption = regexp.MustCompile(`(?:^|\s)-Djava\.security\.auth\.login\.conf
 
 // readKafkaVariables handles the variables of Kafka's container images. With dev, those that name a key set it. One warning
 // names all others. It has no values, because a variable that is not understood may hold a secret.
-func (l *mergedConfig) readKafkaVariables(environ []string, dev *Dev) {
+func (m *mergedConfig) readKafkaVariables(environ []string, dev *Dev) {
 	var unused []string
 	for _, pair := range slices.Sorted(slices.Values(environ)) {
 		name, value, _ := strings.Cut(pair, "=")
@@ -29,14 +29,14 @@ func (l *mergedConfig) readKafkaVariables(environ []string, dev *Dev) {
 		key := keyOfKafkaVariable(name)
 		jaas := jaasOption.FindStringSubmatch(value)
 		switch {
-		case name == "KAFKA_OPTS" && jaas != nil && l.set["sasl.jaas.file"].Value == "":
-			l.setFromVariable("sasl.jaas.file", name, jaas[1])
+		case name == "KAFKA_OPTS" && jaas != nil && m.set["sasl.jaas.file"].Value == "":
+			m.setFromVariable("sasl.jaas.file", name, jaas[1])
 		case dev != nil && namesDataDir(name, value):
 			if strings.TrimSpace(value) != dev.Dir {
-				l.warnNoEffect(key, "the environment variable %s has no effect: the data is in %s", name, dev.Dir)
+				m.warnNoEffect(key, "the environment variable %s has no effect: the data is in %s", name, dev.Dir)
 			}
 		case dev != nil && isBrokerKey(key):
-			l.setFromVariable(key, name, value)
+			m.setFromVariable(key, name, value)
 		case !isServiceLink(name, value):
 			unused = append(unused, name)
 		}
@@ -48,7 +48,7 @@ func (l *mergedConfig) readKafkaVariables(environ []string, dev *Dev) {
 	if dev != nil {
 		remedy = "they name no key that Strandline has"
 	}
-	l.warnNoEffect(kafkaPrefix+"*", "these environment variables have no effect: %s; %s", strings.Join(unused, ", "), remedy)
+	m.warnNoEffect(kafkaPrefix+"*", "these environment variables have no effect: %s; %s", strings.Join(unused, ", "), remedy)
 }
 
 // KafkaDataDir returns the folder that KAFKA_LOG_DIRS or one of its other spellings names, or "". Kafka keeps its metadata there

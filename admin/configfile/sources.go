@@ -32,12 +32,12 @@ type mergedConfig struct {
 	warnings []config.Warning
 }
 
-func (l *mergedConfig) warn(key, format string, args ...any) {
-	l.warnings = append(l.warnings, config.Warning{Key: key, Text: fmt.Sprintf(format, args...)})
+func (m *mergedConfig) warn(key, format string, args ...any) {
+	m.warnings = append(m.warnings, config.Warning{Key: key, Text: fmt.Sprintf(format, args...)})
 }
 
-func (l *mergedConfig) warnNoEffect(key, format string, args ...any) {
-	l.warnings = append(l.warnings, config.Warning{Key: key, Text: fmt.Sprintf(format, args...), NoEffect: true})
+func (m *mergedConfig) warnNoEffect(key, format string, args ...any) {
+	m.warnings = append(m.warnings, config.Warning{Key: key, Text: fmt.Sprintf(format, args...), NoEffect: true})
 }
 
 func (s Sources) load() (*mergedConfig, error) {

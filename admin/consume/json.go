@@ -49,8 +49,8 @@ func textOrBase64(b []byte) (s *string, isBase64 bool) {
 	return &v, isBase64
 }
 
-func (p DecodeStatus) jsonValue(b []byte) (value any, isBase64 bool) {
-	if p.Decoded {
+func (d DecodeStatus) jsonValue(b []byte) (value any, isBase64 bool) {
+	if d.Decoded {
 		return json.RawMessage(b), false
 	}
 	return textOrBase64(b)

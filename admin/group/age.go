@@ -45,15 +45,15 @@ type TimeLag struct {
 	AtLeast bool // Ms is only a lower bound, because the age is unknown for some partition
 }
 
-func (d *Group) Age() (a TimeLag) {
-	for _, o := range d.Offsets {
+func (g *Group) Age() (a TimeLag) {
+	for _, o := range g.Offsets {
 		if age := o.Unread.AgeMs; age.OK {
 			a.Ms = output.IntOf(max(a.Ms.N, age.N))
 		} else if o.Committed.OK {
 			a.AtLeast = true
 		}
 	}
-	a.AtLeast = a.AtLeast || slices.ContainsFunc(d.Uncommitted, UncommittedPartitions.MayHaveRecords)
+	a.AtLeast = a.AtLeast || slices.ContainsFunc(g.Uncommitted, UncommittedPartitions.MayHaveRecords)
 	a.Ms.OK = a.Ms.OK && (a.Ms.N > 0 || !a.AtLeast)
 	return a
 }

@@ -226,14 +226,14 @@ func assignment(set kadm.TopicsSet) []Assignment {
 }
 
 // LagText formats the total lag and counts the partitions whose lag is unknown.
-func (d *Group) LagText() string {
+func (g *Group) LagText() string {
 	without := map[topicPartition]bool{}
-	for _, o := range d.Offsets {
+	for _, o := range g.Offsets {
 		if !o.Lag.OK {
 			without[topicPartition{o.Topic, o.Partition}] = true
 		}
 	}
-	for _, u := range d.Uncommitted {
+	for _, u := range g.Uncommitted {
 		for _, p := range u.Partitions {
 			without[topicPartition{u.Topic, p}] = true
 		}
@@ -241,9 +241,9 @@ func (d *Group) LagText() string {
 	unknown := int64(len(without))
 	switch {
 	case unknown == 0:
-		return strconv.FormatInt(d.TotalLag, 10)
-	case !d.Lag().OK:
+		return strconv.FormatInt(g.TotalLag, 10)
+	case !g.Lag().OK:
 		return "-"
 	}
-	return fmt.Sprintf("%d, without %s whose lag is not known", d.TotalLag, output.Pluralize(unknown, "partition"))
+	return fmt.Sprintf("%d, without %s whose lag is not known", g.TotalLag, output.Pluralize(unknown, "partition"))
 }

@@ -21,22 +21,22 @@ import (
 const ConsoleStepTimeout = 2 * time.Second
 
 // Lag returns the sum over the partitions with a known lag, if there are any.
-func (d *Group) Lag() output.OptionalInt {
-	return output.OptionalInt{N: d.TotalLag, OK: slices.ContainsFunc(d.Offsets, func(o Offset) bool { return o.Lag.OK })}
+func (g *Group) Lag() output.OptionalInt {
+	return output.OptionalInt{N: g.TotalLag, OK: slices.ContainsFunc(g.Offsets, func(o Offset) bool { return o.Lag.OK })}
 }
 
 // LagProblem says why the lag is unknown, in whole or in part. It is "" if nothing failed.
-func (d *Group) LagProblem() string {
-	if d.OffsetsErr != nil {
-		return client.ExplainError(d.OffsetsErr)
+func (g *Group) LagProblem() string {
+	if g.OffsetsErr != nil {
+		return client.ExplainError(g.OffsetsErr)
 	}
-	for _, o := range d.Offsets {
+	for _, o := range g.Offsets {
 		if o.Error != "" {
 			return fmt.Sprintf("topic %s partition %d: %s", output.SafeName(o.Topic), o.Partition, o.Error)
 		}
 	}
-	if d.UncommittedErr != nil {
-		return client.ExplainError(d.UncommittedErr)
+	if g.UncommittedErr != nil {
+		return client.ExplainError(g.UncommittedErr)
 	}
 	return ""
 }
@@ -191,17 +191,17 @@ func listOffsets(ctx context.Context, conn *client.Connection, partitions kadm.T
 	return ends, leaderErr
 }
 
-func (d *Group) addOffsets(commits kadm.OffsetResponses, ends kadm.ListedOffsets) {
+func (g *Group) addOffsets(commits kadm.OffsetResponses, ends kadm.ListedOffsets) {
 	readers := map[string]map[int32]*Member{}
 	partitions := commits.Partitions()
-	for i := range d.Members {
-		for _, t := range d.Members[i].Assignment {
+	for i := range g.Members {
+		for _, t := range g.Members[i].Assignment {
 			partitions.Add(t.Topic, t.Partitions...)
 			for _, p := range t.Partitions {
 				if readers[t.Topic] == nil {
 					readers[t.Topic] = map[int32]*Member{}
 				}
-				readers[t.Topic][p] = &d.Members[i]
+				readers[t.Topic][p] = &g.Members[i]
 			}
 		}
 	}
@@ -219,8 +219,8 @@ func (d *Group) addOffsets(commits kadm.OffsetResponses, ends kadm.ListedOffsets
 			if !o.Committed.OK && o.MemberID == nil && o.Error == "" {
 				continue // neither committed nor assigned
 			}
-			d.TotalLag += o.Lag.N
-			d.Offsets = append(d.Offsets, o)
+			g.TotalLag += o.Lag.N
+			g.Offsets = append(g.Offsets, o)
 		}
 	}
 }

@@ -54,32 +54,32 @@ type resetRule struct {
 }
 
 // rule builds the reset rule from the flags.
-func (f *ResetOptions) rule(group string) (r resetRule, err error) {
+func (o *ResetOptions) rule(group string) (r resetRule, err error) {
 	switch {
-	case f.FromFile != "":
-		return f.resetRuleFromFile(group)
-	case f.ToCurrent:
+	case o.FromFile != "":
+		return o.resetRuleFromFile(group)
+	case o.ToCurrent:
 		r.offset = func(b partitionBounds) (int64, string, error) {
 			if !b.committed.OK {
 				return b.end, "nothing is committed: the end of the log", nil
 			}
 			return b.committed.N, "", nil
 		}
-	case f.Shift:
+	case o.Shift:
 		r.offset = func(b partitionBounds) (int64, string, error) {
 			if !b.committed.OK {
 				return 0, "", fmt.Errorf("group %s has committed nothing of topic %s partition %d that could be shifted; --to sets an offset", group, b.topic, b.partition)
 			}
-			return b.clamp(saturatingAdd(b.committed.N, f.ShiftBy))
+			return b.clamp(saturatingAdd(b.committed.N, o.ShiftBy))
 		}
-	case f.ByDuration != "":
-		age, err := usage.ParseAge(f.ByDuration)
+	case o.ByDuration != "":
+		age, err := usage.ParseAge(o.ByDuration)
 		if err != nil {
-			return r, usage.Errorf("--by-duration %s: %w", f.ByDuration, err)
+			return r, usage.Errorf("--by-duration %s: %w", o.ByDuration, err)
 		}
 		r.toTime(max(time.Now().Add(-age).UnixMilli(), 0))
 	default:
-		to, err := f.ParsePosition("--to", f.To)
+		to, err := o.ParsePosition("--to", o.To)
 		if err != nil {
 			return r, err
 		}
@@ -131,17 +131,17 @@ func saturatingAdd(n, by int64) int64 {
 }
 
 // resetRuleFromFile reads --from-file.
-func (f *ResetOptions) resetRuleFromFile(group string) (r resetRule, err error) {
-	plan, others, err := readResetOffsetsFile(f.File, group)
+func (o *ResetOptions) resetRuleFromFile(group string) (r resetRule, err error) {
+	plan, others, err := readResetOffsetsFile(o.File, group)
 	switch {
 	case err != nil:
-		return r, usage.Errorf("--from-file %s: %w", f.FromFile, err)
+		return r, usage.Errorf("--from-file %s: %w", o.FromFile, err)
 	case len(plan) == 0 && others > 0:
-		return r, usage.Errorf("--from-file %s: it has other groups' offsets, and none of group %s", f.FromFile, group)
+		return r, usage.Errorf("--from-file %s: it has other groups' offsets, and none of group %s", o.FromFile, group)
 	case len(plan) == 0:
-		return r, usage.Errorf("--from-file %s: it has no offsets", f.FromFile)
+		return r, usage.Errorf("--from-file %s: it has no offsets", o.FromFile)
 	case others > 0:
-		f.Notef("%s: skipped %s of other groups", f.FromFile, output.Pluralize(int64(others), "offset"))
+		o.Notef("%s: skipped %s of other groups", o.FromFile, output.Pluralize(int64(others), "offset"))
 	}
 	for topic, partitions := range plan {
 		for p := range partitions {
@@ -176,8 +176,8 @@ type ResetResult struct {
 func (r ResetResult) SkippedText() string { return formatUncommittedPartitions(r.Skipped) }
 
 // Preview returns the new offsets and changes nothing.
-func (f *ResetOptions) Preview(ctx context.Context, group string) (ResetResult, error) {
-	return f.Run(ctx, group, false)
+func (o *ResetOptions) Preview(ctx context.Context, group string) (ResetResult, error) {
+	return o.Run(ctx, group, false)
 }
 
 // ApplyReset commits exactly the previewed offsets. It commits nothing if a committed offset has changed since the preview, or if
@@ -207,26 +207,26 @@ func ApplyReset(ctx context.Context, c *client.Flags, group string, previewed []
 }
 
 // Run computes the new offsets, and commits them if commit is set.
-func (f *ResetOptions) Run(ctx context.Context, group string, commit bool) (result ResetResult, err error) {
-	rule, err := f.rule(group)
+func (o *ResetOptions) Run(ctx context.Context, group string, commit bool) (result ResetResult, err error) {
+	rule, err := o.rule(group)
 	if err != nil {
 		return result, err
 	}
-	rule.share = f.Share
-	set, err := ParseTopicPartitions(f.Topics)
+	rule.share = o.Share
+	set, err := ParseTopicPartitions(o.Topics)
 	switch {
 	case err != nil:
 		return result, err
-	case len(set) > 0 && f.AllTopics:
+	case len(set) > 0 && o.AllTopics:
 		return result, usage.Errorf("give --topic or --all-topics, not both")
-	case rule.partitions != nil && (len(set) > 0 || f.AllTopics):
+	case rule.partitions != nil && (len(set) > 0 || o.AllTopics):
 		return result, usage.Errorf("--from-file says which partitions; leave --topic and --all-topics out")
 	case len(set) > 0:
 		rule.partitions = set
-	case rule.partitions == nil && !f.AllTopics:
+	case rule.partitions == nil && !o.AllTopics:
 		return result, usage.Errorf("give --topic or --all-topics")
 	}
-	result, err = rule.run(ctx, f.Flags, group, commit)
+	result, err = rule.run(ctx, o.Flags, group, commit)
 	if len(set) > 0 {
 		result.Skipped = nil // the user chose the partitions with --topic, so do not report the others
 	}

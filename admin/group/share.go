@@ -21,7 +21,7 @@ import (
 
 // IsShare reports whether the group is a share group. Its start offsets stand in for
 // committed offsets.
-func (d *Group) IsShare() bool { return d.Type == "share" }
+func (g *Group) IsShare() bool { return g.Type == "share" }
 
 // describeShareGroups retries the groups in refused as share groups, and adds those it finds to described.
 func describeShareGroups(ctx context.Context, conn *client.Connection, described map[string]Group, refused map[string]error) {
@@ -89,15 +89,15 @@ func FetchGroupOffsets(ctx context.Context, conn *client.Connection, group strin
 
 // setShareGroupLag corrects the result of addOffsets for a share group, in which records after the start offset may already be
 // acknowledged, and no single member owns a partition.
-func (d *Group) setShareGroupLag(lags map[string]map[int32]int64) {
-	d.TotalLag = 0
-	for i := range d.Offsets {
-		o := &d.Offsets[i]
+func (g *Group) setShareGroupLag(lags map[string]map[int32]int64) {
+	g.TotalLag = 0
+	for i := range g.Offsets {
+		o := &g.Offsets[i]
 		o.MemberID, o.InstanceID, o.ClientID, o.Host = nil, nil, nil, nil
 		if o.Lag.N, o.Lag.OK = lags[o.Topic][o.Partition]; !o.Lag.OK && o.Committed.OK {
 			o.Error = cmp.Or(o.Error, "the coordinator does not know the lag")
 		}
-		d.TotalLag += o.Lag.N
+		g.TotalLag += o.Lag.N
 	}
 }
 
@@ -133,22 +133,22 @@ func AddSharePartitionStates(ctx context.Context, conn *client.Connection, wait 
 	asking.Wait()
 }
 
-func (d *Group) setQueues(queues report.Queues) {
+func (g *Group) setQueues(queues report.Queues) {
 	at := map[topicPartition]*report.Queue{}
 	sum := &report.QueueWork{Held: map[string]int64{}}
 	for i, q := range queues {
 		sum.DeadLetterTopic = q.DeadLetterTopic
 		at[topicPartition{q.Topic, q.Partition}] = &queues[i]
 	}
-	for i := range d.Offsets {
-		o := &d.Offsets[i]
+	for i := range g.Offsets {
+		o := &g.Offsets[i]
 		q := at[topicPartition{o.Topic, o.Partition}]
 		if q == nil {
 			continue
 		}
 		o.Queue = &q.QueueWork
 		if q.Lag == nil {
-			d.QueueError = fmt.Sprintf("the leader of topic %s partition %d does not answer; see `strandline cluster status`", output.SafeName(o.Topic), o.Partition)
+			g.QueueError = fmt.Sprintf("the leader of topic %s partition %d does not answer; see `strandline cluster status`", output.SafeName(o.Topic), o.Partition)
 		}
 		if age := q.OldestAgeMs; age != nil {
 			o.Unread = Unread{AgeMs: output.IntOf(*age), Offset: q.Start}
@@ -164,9 +164,9 @@ func (d *Group) setQueues(queues report.Queues) {
 		sum.Dropped += q.Dropped
 		sum.DeadLetterError, sum.SaveError = cmp.Or(sum.DeadLetterError, q.DeadLetterError), cmp.Or(sum.SaveError, q.SaveError)
 	}
-	d.Queue = sum
-	if d.Age().Ms.OK {
-		sum.OldestAgeMs = new(d.Age().Ms.N)
+	g.Queue = sum
+	if g.Age().Ms.OK {
+		sum.OldestAgeMs = new(g.Age().Ms.N)
 	}
 }
 
@@ -179,9 +179,9 @@ func CountAcquiredRecords(q *report.QueueWork) (held int64) {
 }
 
 // RecordsHeldBy returns the number of records that a member of a share group holds.
-func (d *Group) RecordsHeldBy(member string) output.OptionalInt {
-	if d.Queue == nil {
+func (g *Group) RecordsHeldBy(member string) output.OptionalInt {
+	if g.Queue == nil {
 		return output.OptionalInt{}
 	}
-	return output.IntOf(d.Queue.Held[member])
+	return output.IntOf(g.Queue.Held[member])
 }

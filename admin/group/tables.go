@@ -11,10 +11,10 @@ import (
 
 // Table returns the topic name if the group tracks the progress of that topic's Iceberg table writer, or "" otherwise. The writer
 // commits offsets for that topic only, and never joins the group.
-func (d *Group) Table() string {
-	topic, named := strings.CutPrefix(d.Group, client.TableWriterGroupID(""))
+func (g *Group) Table() string {
+	topic, named := strings.CutPrefix(g.Group, client.TableWriterGroupID(""))
 	topic, _, _ = strings.Cut(topic, ":") // drop the --group-suffix of `table run`
-	if !named || d.State != "Empty" || d.IsShare() || slices.ContainsFunc(d.Offsets, func(o Offset) bool { return o.Topic != topic }) {
+	if !named || g.State != "Empty" || g.IsShare() || slices.ContainsFunc(g.Offsets, func(o Offset) bool { return o.Topic != topic }) {
 		return ""
 	}
 	return topic
@@ -34,9 +34,9 @@ func HideUnauthorizedTableGroups(ctx context.Context, conn *client.Connection, w
 }
 
 // ShownState returns the group's state, or "Table" for a table writer's group, which never has members.
-func (d *Group) ShownState() string {
-	if d.Table() != "" {
+func (g *Group) ShownState() string {
+	if g.Table() != "" {
 		return "Table"
 	}
-	return d.State
+	return g.State
 }

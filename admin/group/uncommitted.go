@@ -35,12 +35,12 @@ func (u UncommittedPartitions) String() string {
 }
 
 // LeftOut names the partitions whose records the lag does not count. It is "" if there are none.
-func (d *Group) LeftOut() string {
-	return formatUncommittedPartitions(slices.DeleteFunc(slices.Clone(d.Uncommitted), func(u UncommittedPartitions) bool { return !u.MayHaveRecords() }))
+func (g *Group) LeftOut() string {
+	return formatUncommittedPartitions(slices.DeleteFunc(slices.Clone(g.Uncommitted), func(u UncommittedPartitions) bool { return !u.MayHaveRecords() }))
 }
 
 // WithoutCommit names all partitions without an offset, empty ones too.
-func (d *Group) WithoutCommit() string { return formatUncommittedPartitions(d.Uncommitted) }
+func (g *Group) WithoutCommit() string { return formatUncommittedPartitions(g.Uncommitted) }
 
 func formatUncommittedPartitions(all []UncommittedPartitions) string {
 	var topics []string

@@ -15,19 +15,19 @@ type OptionalInt struct {
 
 func IntOf(n int64) OptionalInt { return OptionalInt{n, true} }
 
-func (k OptionalInt) String() string {
-	if !k.OK {
+func (o OptionalInt) String() string {
+	if !o.OK {
 		return "-"
 	}
-	return strconv.FormatInt(k.N, 10)
+	return strconv.FormatInt(o.N, 10)
 }
 
 // MarshalJSON implements json.Marshaler.
-func (k OptionalInt) MarshalJSON() ([]byte, error) {
-	if !k.OK {
+func (o OptionalInt) MarshalJSON() ([]byte, error) {
+	if !o.OK {
 		return []byte("null"), nil
 	}
-	return strconv.AppendInt(nil, k.N, 10), nil
+	return strconv.AppendInt(nil, o.N, 10), nil
 }
 
 // PrintJSON writes one JSON object a line.

@@ -140,14 +140,14 @@ type BatchLimiter struct {
 }
 
 // NeedsFlushBefore counts r, and reports whether the earlier records must be flushed first.
-func (p *BatchLimiter) NeedsFlushBefore(r *kgo.Record) bool {
-	size, limit := recordBytes(r), p.maxSafeBatchBytes()
-	alone := p.MayRefuse(r)
-	flush := alone || p.alone || limit < p.ClientBatchLimit() && batchOverhead+p.unflushed+size > limit
-	p.alone = alone
+func (b *BatchLimiter) NeedsFlushBefore(r *kgo.Record) bool {
+	size, limit := recordBytes(r), b.maxSafeBatchBytes()
+	alone := b.MayRefuse(r)
+	flush := alone || b.alone || limit < b.ClientBatchLimit() && batchOverhead+b.unflushed+size > limit
+	b.alone = alone
 	if flush {
-		p.unflushed = 0
+		b.unflushed = 0
 	}
-	p.unflushed += size
+	b.unflushed += size
 	return flush
 }

@@ -102,25 +102,25 @@ func New(out io.Writer, columns int, unit string, totalBytes int64) *Bar {
 }
 
 // Add counts finished work.
-func (p *Bar) Add(items, bytes int64) {
-	p.Items.Add(items)
-	p.Bytes.Add(bytes)
+func (b *Bar) Add(items, bytes int64) {
+	b.Items.Add(items)
+	b.Bytes.Add(bytes)
 }
 
 // Write erases the bar and prints whole lines. The bar is later redrawn below them.
-func (p *Bar) Write(lines []byte) (int, error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.drawn {
-		fmt.Fprint(p.out, eraseLine)
-		p.drawn = false
+func (b *Bar) Write(lines []byte) (int, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.drawn {
+		fmt.Fprint(b.out, eraseLine)
+		b.drawn = false
 	}
-	return output.NewEscapingWriter(p.out).Write(lines)
+	return output.NewEscapingWriter(b.out).Write(lines)
 }
 
-func (p *Bar) line(elapsed time.Duration) string {
-	bytes, total := p.Bytes.Load(), p.Total.Load()
-	counts := fmt.Sprintf("%s, %s, %s/s", output.Pluralize(p.Items.Load(), p.unit), output.SizeText(bytes), output.SizeText(int64(float64(bytes)/elapsed.Seconds())))
+func (b *Bar) line(elapsed time.Duration) string {
+	bytes, total := b.Bytes.Load(), b.Total.Load()
+	counts := fmt.Sprintf("%s, %s, %s/s", output.Pluralize(b.Items.Load(), b.unit), output.SizeText(bytes), output.SizeText(int64(float64(bytes)/elapsed.Seconds())))
 	if total <= 0 {
 		return counts
 	}

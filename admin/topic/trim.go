@@ -44,7 +44,7 @@ type PartitionTrim struct {
 }
 
 // Offsets counts the offsets that the trim deletes. Compaction and markers leave some offsets without a record.
-func (c PartitionTrim) Offsets() int64 { return c.New - c.Old }
+func (p PartitionTrim) Offsets() int64 { return p.New - p.Old }
 
 func (p TrimPlan) Offsets() (n int64) {
 	for _, c := range p.Cuts {

@@ -85,28 +85,28 @@ type PartitionFilter struct {
 	Partition, Leader int32
 }
 
-func (c PartitionFilter) OpenTxns(ctx context.Context, conn *client.Connection) ([]OpenTxn, error) {
+func (f PartitionFilter) OpenTxns(ctx context.Context, conn *client.Connection) ([]OpenTxn, error) {
 	meta, err := conn.Admin().Metadata(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if c.Leader >= 0 && !slices.Contains(meta.Brokers.NodeIDs(), c.Leader) {
-		return nil, &client.ExplainedError{Err: fmt.Errorf("%s: broker %d is not running; see `strandline cluster status`", kerr.BrokerNotAvailable.Message, c.Leader)}
+	if f.Leader >= 0 && !slices.Contains(meta.Brokers.NodeIDs(), f.Leader) {
+		return nil, &client.ExplainedError{Err: fmt.Errorf("%s: broker %d is not running; see `strandline cluster status`", kerr.BrokerNotAvailable.Message, f.Leader)}
 	}
-	if c.Topic != "" {
-		t, err := client.TopicByName(meta.Topics, c.Topic)
+	if f.Topic != "" {
+		t, err := client.TopicByName(meta.Topics, f.Topic)
 		if err != nil {
 			return nil, err
 		}
-		if int(c.Partition) >= len(t.Partitions) {
-			return nil, client.UnknownPartitionError(c.Topic, c.Partition, len(t.Partitions))
+		if int(f.Partition) >= len(t.Partitions) {
+			return nil, client.UnknownPartitionError(f.Topic, f.Partition, len(t.Partitions))
 		}
-		meta.Topics = kadm.TopicDetails{c.Topic: t}
+		meta.Topics = kadm.TopicDetails{f.Topic: t}
 	}
 	chosen := kadm.TopicsSet{}
 	meta.Topics.EachPartition(func(p kadm.PartitionDetail) {
-		otherPartition := c.Partition >= 0 && p.Partition != c.Partition
-		otherLeader := c.Leader >= 0 && p.Leader != c.Leader
+		otherPartition := f.Partition >= 0 && p.Partition != f.Partition
+		otherLeader := f.Leader >= 0 && p.Leader != f.Leader
 		if p.Topic == cluster.TransactionsTopic || otherPartition || otherLeader {
 			return
 		}
@@ -133,8 +133,8 @@ type HangingTxn struct {
 }
 
 // AbortArgs returns the command that aborts the transaction, without the program's name.
-func (r HangingTxn) AbortArgs() string {
-	return fmt.Sprintf("txn abort --topic %s --partition %d --start-offset %d", output.ShellQuote(r.Topic), r.Partition, r.StartOffset)
+func (h HangingTxn) AbortArgs() string {
+	return fmt.Sprintf("txn abort --topic %s --partition %d --start-offset %d", output.ShellQuote(h.Topic), h.Partition, h.StartOffset)
 }
 
 // FindHanging searches all partitions for hanging transactions.
@@ -142,8 +142,8 @@ func FindHanging(ctx context.Context, conn *client.Connection) ([]HangingTxn, er
 	return PartitionFilter{Partition: -1, Leader: -1}.Hanging(ctx, conn)
 }
 
-func (c PartitionFilter) Hanging(ctx context.Context, conn *client.Connection) (rows []HangingTxn, err error) {
-	open, err := c.OpenTxns(ctx, conn)
+func (f PartitionFilter) Hanging(ctx context.Context, conn *client.Connection) (rows []HangingTxn, err error) {
+	open, err := f.OpenTxns(ctx, conn)
 	if err != nil {
 		return nil, err
 	}

@@ -107,7 +107,7 @@ func (p *produceState) Ready() bool {
 	return !p.holding && p.outbound.done() && !slices.ContainsFunc(p.pendingAcks, partitionAck.pending)
 }
 
-func (w partitionAck) pending() bool { return !isClosed(w.ack.Done()) }
+func (p partitionAck) pending() bool { return !isClosed(p.ack.Done()) }
 
 func isClosed(c <-chan struct{}) bool {
 	select {

@@ -170,12 +170,12 @@ func (f *fetchState) downConvertPartition(ctx context.Context, t *downConvertBuf
 	}
 }
 
-// convert down-converts the batches in the regions. It sets t.stopped if they exceed maxBytes, or if a later one cannot be converted.
-func (t *downConvertBuffers) convert(regions []disk.Region, magic int8, from cluster.Offset, maxBytes int, minOneMessage bool, count *RecordConversionCounts) (messageSet []byte, err error) {
-	t.reader.Reset(&regionReader{regions: regions})
-	t.stopped = false
-	for !t.stopped {
-		b, err := t.readNextBatch()
+// convert down-converts the batches in the regions. It sets dcb.stopped if they exceed maxBytes, or if a later one cannot be converted.
+func (dcb *downConvertBuffers) convert(regions []disk.Region, magic int8, from cluster.Offset, maxBytes int, minOneMessage bool, count *RecordConversionCounts) (messageSet []byte, err error) {
+	dcb.reader.Reset(&regionReader{regions: regions})
+	dcb.stopped = false
+	for !dcb.stopped {
+		b, err := dcb.readNextBatch()
 		if errors.Is(err, io.EOF) {
 			return messageSet, nil
 		}
@@ -183,22 +183,22 @@ func (t *downConvertBuffers) convert(regions []disk.Region, magic int8, from clu
 			return messageSet, err
 		}
 		var done recordbatch.DowngradeResult
-		if messageSet, done, err = t.downgrader.Append(messageSet, b, magic, from, maxBytes-len(messageSet), minOneMessage && len(messageSet) == 0); err != nil {
+		if messageSet, done, err = dcb.downgrader.Append(messageSet, b, magic, from, maxBytes-len(messageSet), minOneMessage && len(messageSet) == 0); err != nil {
 			if len(messageSet) > 0 {
-				t.stopped = true
+				dcb.stopped = true
 				return messageSet, nil // the next fetch reports the error
 			}
 			return nil, err
 		}
 		count.add(conversionToLegacyFormat, done.Messages)
-		t.stopped = done.Full
+		dcb.stopped = done.Full
 	}
 	return messageSet, nil
 }
 
 // readNextBatch reads the next batch, or returns io.EOF.
-func (t *downConvertBuffers) readNextBatch() (recordbatch.Batch, error) {
-	head, err := t.reader.Peek(recordbatch.PrefixBytes)
+func (dcb *downConvertBuffers) readNextBatch() (recordbatch.Batch, error) {
+	head, err := dcb.reader.Peek(recordbatch.PrefixBytes)
 	if err != nil {
 		return nil, err
 	}
@@ -206,23 +206,23 @@ func (t *downConvertBuffers) readNextBatch() (recordbatch.Batch, error) {
 	if err != nil {
 		return nil, err
 	}
-	if cap(t.batch) < size {
-		t.batch = make([]byte, size)
+	if cap(dcb.batch) < size {
+		dcb.batch = make([]byte, size)
 	}
-	t.batch = t.batch[:size]
-	if _, err := io.ReadFull(t.reader, t.batch); err != nil {
+	dcb.batch = dcb.batch[:size]
+	if _, err := io.ReadFull(dcb.reader, dcb.batch); err != nil {
 		return nil, err
 	}
-	b, _, err := recordbatch.First(t.batch)
+	b, _, err := recordbatch.First(dcb.batch)
 	return b, err
 }
 
-func (t *downConvertBuffers) returnToPool(d *downConverter) {
-	t.reader.Reset(nil)
-	if cap(t.batch) > convertedResponseBytesMax {
-		t.batch = nil
+func (dcb *downConvertBuffers) returnToPool(d *downConverter) {
+	dcb.reader.Reset(nil)
+	if cap(dcb.batch) > convertedResponseBytesMax {
+		dcb.batch = nil
 	}
-	d.tools.Put(t)
+	d.tools.Put(dcb)
 }
 
 // regionReader reads regions one after the other.

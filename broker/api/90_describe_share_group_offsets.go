@@ -144,21 +144,21 @@ func (h *Handler) newOffsetLookup(timestamp int64) *offsetLookup {
 }
 
 // lookUp returns a pointer to a partition's offset result. For a partition led by another broker, the result is filled in only
-// when forwardListOffsets runs on e.leaders.
-func (e *offsetLookup) lookUp(ctx context.Context, t *image.Topic, partitionIndex int32) *kmsg.ListOffsetsResponseTopicPartition {
+// when forwardListOffsets runs on o.leaders.
+func (o *offsetLookup) lookUp(ctx context.Context, t *image.Topic, partitionIndex int32) *kmsg.ListOffsetsResponseTopicPartition {
 	tp := cluster.TopicPartition{Topic: t.ID, Partition: partitionIndex}
-	if result := e.results[tp]; result != nil {
+	if result := o.results[tp]; result != nil {
 		return result
 	}
 	result := new(emptyListOffsetsResult(partitionIndex, codeLeaderNotAvailable))
-	e.results[tp] = result
-	item := kmsg.ListOffsetsRequestTopicPartition{Partition: partitionIndex, CurrentLeaderEpoch: int32(cluster.NoLeaderEpoch), Timestamp: e.timestamp}
+	o.results[tp] = result
+	item := kmsg.ListOffsetsRequestTopicPartition{Partition: partitionIndex, CurrentLeaderEpoch: int32(cluster.NoLeaderEpoch), Timestamp: o.timestamp}
 	switch leader := t.Partitions[partitionIndex].Leader; {
-	case leader == cluster.BrokerID(e.h.cfg.Broker.NodeID):
+	case leader == cluster.BrokerID(o.h.cfg.Broker.NodeID):
 		result.ErrorCode = codeNone
-		e.h.listOffset(ctx, &kmsg.ListOffsetsRequest{Version: offsetLookupVersion, ReplicaID: -1}, t, &item, result)
-	case leader != cluster.NoBroker && e.h.cfg.AskLeader != nil:
-		req := e.leaders.add(t, partitionIndex, result)
+		o.h.listOffset(ctx, &kmsg.ListOffsetsRequest{Version: offsetLookupVersion, ReplicaID: -1}, t, &item, result)
+	case leader != cluster.NoBroker && o.h.cfg.AskLeader != nil:
+		req := o.leaders.add(t, partitionIndex, result)
 		req.ReplicaID = -1
 		req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: t.Name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{item}})
 	}

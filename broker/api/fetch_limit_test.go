@@ -57,8 +57,8 @@ type limitedConsumer struct {
 	req        *kmsg.FetchRequest
 }
 
-func (w limitedTopic) consumer(t *testing.T, partitions ...int32) *limitedConsumer {
-	c := &limitedConsumer{t: t, handler: w.k.handler, req: fetchRequest("t", [16]byte{}, make([]int64, len(partitions))...)}
+func (l limitedTopic) consumer(t *testing.T, partitions ...int32) *limitedConsumer {
+	c := &limitedConsumer{t: t, handler: l.k.handler, req: fetchRequest("t", [16]byte{}, make([]int64, len(partitions))...)}
 	c.ctx, c.disconnect = context.WithCancel(t.Context())
 	c.req.Version, c.req.MaxWaitMillis, c.req.MaxBytes = 11, 500, 50<<20
 	for i, p := range partitions {

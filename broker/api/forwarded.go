@@ -90,15 +90,15 @@ type leaderRequest[Q, P any] struct {
 
 // add returns the request for a partition's leader, to which the caller appends one item.
 // The leader's answer replaces result. Without an answer, result keeps the caller's code.
-func (e *requestsByLeader[Q, P]) add(t *image.Topic, partition int32, result *P) *Q {
-	if *e == nil {
-		*e = requestsByLeader[Q, P]{}
+func (r *requestsByLeader[Q, P]) add(t *image.Topic, partition int32, result *P) *Q {
+	if *r == nil {
+		*r = requestsByLeader[Q, P]{}
 	}
 	leader := t.Partitions[partition].Leader
-	if (*e)[leader] == nil {
-		(*e)[leader] = &leaderRequest[Q, P]{}
+	if (*r)[leader] == nil {
+		(*r)[leader] = &leaderRequest[Q, P]{}
 	}
-	to := (*e)[leader]
+	to := (*r)[leader]
 	to.results = append(to.results, result)
 	return &to.req
 }

@@ -21,7 +21,7 @@ type imageOnly struct {
 	img *image.Image
 }
 
-func (c *imageOnly) Image() *image.Image { return c.img }
+func (i *imageOnly) Image() *image.Image { return i.img }
 
 func TestMetadataListsAFencedBrokerForOneSession(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -13,9 +13,9 @@ type initV6 struct {
 	twoPhase, keepPrepared byte
 }
 
-func (r *initV6) AppendTo(b []byte) []byte {
-	b = r.InitProducerIDRequest.AppendTo(b)
-	return append(b[:len(b)-1], r.twoPhase, r.keepPrepared, 0)
+func (i *initV6) AppendTo(b []byte) []byte {
+	b = i.InitProducerIDRequest.AppendTo(b)
+	return append(b[:len(b)-1], i.twoPhase, i.keepPrepared, 0)
 }
 
 func (*initV6) ResponseKind() kmsg.Response { return new(initV6Response) }

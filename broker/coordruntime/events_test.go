@@ -272,7 +272,7 @@ type stuck struct{ ticks atomic.Int64 }
 
 func (*stuck) Load(time.Time, Reader) error { return nil }
 func (*stuck) Deadline() time.Time          { return time.Unix(1, 0) }
-func (m *stuck) Tick(time.Time, *Tx)        { m.ticks.Add(1) }
+func (s *stuck) Tick(time.Time, *Tx)        { s.ticks.Add(1) }
 func (*stuck) Unload(error)                 {}
 
 // TestLeadershipIsLostInTheMiddle holds C5 and C6: appends in flight fail in

@@ -53,61 +53,61 @@ type ledger struct {
 	ended []error
 }
 
-func (m *ledger) Load(_ time.Time, r Reader) error {
-	if err := m.k.takeLoadErr(); err != nil {
+func (l *ledger) Load(_ time.Time, r Reader) error {
+	if err := l.k.takeLoadErr(); err != nil {
 		return err
 	}
-	m.r, m.pairs = r, map[string]string{}
+	l.r, l.pairs = r, map[string]string{}
 	for e, err := range r.Scan(nil) {
 		if err != nil {
 			return err
 		}
-		m.pairs[string(e.Key)] = string(e.Value)
+		l.pairs[string(e.Key)] = string(e.Value)
 	}
 	return nil
 }
 
-func (m *ledger) Deadline() time.Time { return m.due }
+func (l *ledger) Deadline() time.Time { return l.due }
 
-func (m *ledger) Tick(_ time.Time, tx *Tx) {
-	m.ticks++
-	m.due = time.Time{}
-	m.put(tx, "tick", "1", func(error) {})
+func (l *ledger) Tick(_ time.Time, tx *Tx) {
+	l.ticks++
+	l.due = time.Time{}
+	l.put(tx, "tick", "1", func(error) {})
 }
 
-func (m *ledger) Unload(err error) {
-	m.ended = append(m.ended, err)
-	m.k.t.Logf("unloaded: %v", err)
+func (l *ledger) Unload(err error) {
+	l.ended = append(l.ended, err)
+	l.k.t.Logf("unloaded: %v", err)
 }
 
 // put sets a pair, or removes it where the value is "-", and takes it back where
 // that fails.
-func (m *ledger) put(tx *Tx, key, value string, then func(error)) {
+func (l *ledger) put(tx *Tx, key, value string, then func(error)) {
 	r := Record{Key: []byte(key)}
 	if value == "-" {
-		delete(m.pairs, key)
+		delete(l.pairs, key)
 	} else {
-		m.pairs[key] = value
+		l.pairs[key] = value
 		r.Value = []byte(value)
 	}
 	tx.Append(r)
 	tx.AfterCommit(func(err error) {
 		if err != nil {
-			m.reload(key)
+			l.reload(key)
 		}
 		then(err)
 	})
 }
 
-func (m *ledger) reload(key string) {
-	e, ok, err := m.r.Get([]byte(key))
+func (l *ledger) reload(key string) {
+	e, ok, err := l.r.Get([]byte(key))
 	switch {
 	case err != nil:
-		m.k.t.Logf("reload: %v", err)
+		l.k.t.Logf("reload: %v", err)
 	case ok:
-		m.pairs[key] = string(e.Value)
+		l.pairs[key] = string(e.Value)
 	default:
-		delete(m.pairs, key)
+		delete(l.pairs, key)
 	}
 }
 

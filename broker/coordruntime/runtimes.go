@@ -14,14 +14,14 @@ import (
 type Runtimes map[string]*Runtime
 
 // Hosted implements replicas.HostingListener, as does Unhosted.
-func (c Runtimes) Hosted(p *partition.Partition) {
-	if r, ok := c[p.Topic()]; ok {
+func (ru Runtimes) Hosted(p *partition.Partition) {
+	if r, ok := ru[p.Topic()]; ok {
 		r.Host(p)
 	}
 }
 
-func (c Runtimes) Unhosted(topic string, tp cluster.TopicPartition) {
-	if r, ok := c[topic]; ok {
+func (ru Runtimes) Unhosted(topic string, tp cluster.TopicPartition) {
+	if r, ok := ru[topic]; ok {
 		r.Unhost(tp)
 	}
 }
@@ -32,8 +32,8 @@ const startupLoadTimeout = 30 * time.Second
 
 // StartupWaitOver reports whether a broker that has served for the given time may stop waiting for
 // its coordinators, and logs why.
-func (c Runtimes) StartupWaitOver(servingFor time.Duration, logger *slog.Logger) bool {
-	for topic, r := range c {
+func (ru Runtimes) StartupWaitOver(servingFor time.Duration, logger *slog.Logger) bool {
+	for topic, r := range ru {
 		if _, loading, _ := r.LoadStates(); len(loading) > 0 && servingFor < startupLoadTimeout {
 			return false
 		} else if len(loading) > 0 {
@@ -41,7 +41,7 @@ func (c Runtimes) StartupWaitOver(servingFor time.Duration, logger *slog.Logger)
 				"topic", topic, "partitions", len(loading), "waited", servingFor.Round(time.Millisecond))
 		}
 	}
-	for topic, r := range c {
+	for topic, r := range ru {
 		if loaded, _, failed := r.LoadStates(); len(loaded)+len(failed) > 0 {
 			logger.Info("coordinators loaded", "topic", topic, "partitions", len(loaded), "failed", len(failed), "took", servingFor.Round(time.Millisecond))
 		}
@@ -50,8 +50,8 @@ func (c Runtimes) StartupWaitOver(servingFor time.Duration, logger *slog.Logger)
 }
 
 // LoadingReasons returns the topics with loading partitions, as reasons for not being ready.
-func (c Runtimes) LoadingReasons() (reasons []string) {
-	for topic, r := range c {
+func (ru Runtimes) LoadingReasons() (reasons []string) {
+	for topic, r := range ru {
 		if _, loading, _ := r.LoadStates(); len(loading) > 0 {
 			reasons = append(reasons, fmt.Sprintf("coordinators: %d partitions of %s are loading", len(loading), topic))
 		}

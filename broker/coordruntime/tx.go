@@ -110,31 +110,31 @@ type batchCollector struct {
 	callbacks []func(error)
 }
 
-func (g *batchCollector) add(tx *Tx) {
-	if g.builder.Count() == 0 && len(tx.records) > 0 {
-		g.producer, g.bytes = tx.producer, recordbatch.HeaderBytes
-		options := recordbatch.Options{Codec: g.codec}
+func (b *batchCollector) add(tx *Tx) {
+	if b.builder.Count() == 0 && len(tx.records) > 0 {
+		b.producer, b.bytes = tx.producer, recordbatch.HeaderBytes
+		options := recordbatch.Options{Codec: b.codec}
 		if tx.producer != noProducer {
 			options.Transactional = true
 			options.Producer = &recordbatch.Producer{ID: tx.producer.ID, Epoch: tx.producer.Epoch, BaseSequence: recordbatch.NoSequence}
 		}
-		g.builder.Reset(options)
+		b.builder.Reset(options)
 	}
 	for _, r := range tx.records {
-		g.builder.Add(tx.timestamp, r.Key, r.Value)
+		b.builder.Add(tx.timestamp, r.Key, r.Value)
 	}
-	g.bytes += tx.bytes
-	g.callbacks = append(g.callbacks, tx.callbacks...)
+	b.bytes += tx.bytes
+	b.callbacks = append(b.callbacks, tx.callbacks...)
 }
 
 // reset starts the next batch. The caller takes over the previous batch's
 // callbacks.
-func (g *batchCollector) reset() {
-	if g.builder.UncompressedBytes() > retainedBufferBytesMax {
-		g.builder = recordbatch.Builder{}
+func (b *batchCollector) reset() {
+	if b.builder.UncompressedBytes() > retainedBufferBytesMax {
+		b.builder = recordbatch.Builder{}
 	}
-	g.builder.Reset(recordbatch.Options{})
-	g.producer = noProducer
-	g.bytes = recordbatch.HeaderBytes
-	g.callbacks = nil
+	b.builder.Reset(recordbatch.Options{})
+	b.producer = noProducer
+	b.bytes = recordbatch.HeaderBytes
+	b.callbacks = nil
 }

@@ -85,46 +85,46 @@ func WatchOverrides(ctx context.Context, cfg Config) (stop func()) {
 	}
 }
 
-func (d *overrideApplier) configLayers() config.Layers {
-	img, b := d.Watch.Image(), d.Broker
+func (o *overrideApplier) configLayers() config.Layers {
+	img, b := o.Watch.Image(), o.Broker
 	return config.Layers{Broker: img.BrokerConfig(cluster.BrokerID(b.NodeID)), Cluster: img.BrokerConfig(cluster.NoBroker), Static: b.Static}
 }
 
-func (d *overrideApplier) apply(ctx context.Context) {
-	layers, listeners := d.configLayers(), d.Broker.Listeners
+func (o *overrideApplier) apply(ctx context.Context) {
+	layers, listeners := o.configLayers(), o.Broker.Listeners
 	rates := config.EffectiveTierRates(layers)
-	d.setRate(d.Fetch, "remote.log.manager.fetch.max.bytes.per.second", rates.Fetch)
-	d.setRate(d.Copy, "remote.log.manager.copy.max.bytes.per.second", rates.Copy)
+	o.setRate(o.Fetch, "remote.log.manager.fetch.max.bytes.per.second", rates.Fetch)
+	o.setRate(o.Copy, "remote.log.manager.copy.max.bytes.per.second", rates.Copy)
 	limits := config.EffectiveConnections(layers, listeners)
-	limits.Overrides = d.resolveHosts(ctx, limits.Overrides)
-	d.SetConnections(limits)
+	limits.Overrides = o.resolveHosts(ctx, limits.Overrides)
+	o.SetConnections(limits)
 
-	if len(d.warned) > rememberedWarningsMax {
-		clear(d.warned)
+	if len(o.warned) > rememberedWarningsMax {
+		clear(o.warned)
 	}
-	layers.Broker = d.Stores.unappliedOverrides(layers.Broker, d.started)
+	layers.Broker = o.Stores.unappliedOverrides(layers.Broker, o.started)
 	for _, w := range config.DynamicWarnings(layers, listeners) {
-		d.warnOnce(w)
+		o.warnOnce(w)
 	}
 	for _, k := range config.BrokerKeys() {
-		if k.NextStart && layers.BrokerInt(k.Name) != d.atStart.BrokerInt(k.Name) {
-			d.warnOnce(config.Warning{Key: k.Name, Text: k.Name + " has no effect until the broker is restarted", NoEffect: true})
+		if k.NextStart && layers.BrokerInt(k.Name) != o.atStart.BrokerInt(k.Name) {
+			o.warnOnce(config.Warning{Key: k.Name, Text: k.Name + " has no effect until the broker is restarted", NoEffect: true})
 		}
 	}
 }
 
-func (d *overrideApplier) setRate(limiter *ratelimit.Limiter, key string, rate int64) {
+func (o *overrideApplier) setRate(limiter *ratelimit.Limiter, key string, rate int64) {
 	if before, _ := limiter.State(); cmp.Or(before, math.MaxInt64) != float64(rate) {
-		d.Logger.Info("the tier's rate limit is set", key, rate)
+		o.Logger.Info("the tier's rate limit is set", key, rate)
 	}
 	limiter.SetRate(float64(rate))
 }
 
 // resolveHosts turns limits by host into limits by IP address. An entry for an address
 // wins over an entry for a name that resolves to it.
-func (d *overrideApplier) resolveHosts(ctx context.Context, byHost map[string]int) map[string]int {
+func (o *overrideApplier) resolveHosts(ctx context.Context, byHost map[string]int) map[string]int {
 	hosts := slices.Sorted(maps.Keys(byHost))
-	addresses := d.lookUpAll(ctx, hosts)
+	addresses := o.lookUpAll(ctx, hosts)
 	byIP := map[string]int{}
 	for i, host := range hosts {
 		if ip := net.ParseIP(host); ip != nil {
@@ -132,7 +132,7 @@ func (d *overrideApplier) resolveHosts(ctx context.Context, byHost map[string]in
 			continue
 		}
 		if len(addresses[i]) == 0 {
-			d.warnOnce(config.Warning{
+			o.warnOnce(config.Warning{
 				Key: "max.connections.per.ip.overrides", Text: "the limit for " + host + " has no effect: the name does not resolve; use an IP address",
 				NoEffect: true,
 			})
@@ -147,7 +147,7 @@ func (d *overrideApplier) resolveHosts(ctx context.Context, byHost map[string]in
 }
 
 // lookUpAll returns the addresses of each host that is a name. It asks for many at once, since each may be slow.
-func (d *overrideApplier) lookUpAll(ctx context.Context, hosts []string) [][]net.IP {
+func (o *overrideApplier) lookUpAll(ctx context.Context, hosts []string) [][]net.IP {
 	const lookupsMax = 32
 	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
@@ -157,7 +157,7 @@ func (d *overrideApplier) lookUpAll(ctx context.Context, hosts []string) [][]net
 	for i, host := range hosts {
 		if net.ParseIP(host) == nil {
 			lookups.Go(func() (err error) {
-				addresses[i], err = d.LookupIP(ctx, "ip", host)
+				addresses[i], err = o.LookupIP(ctx, "ip", host)
 				return err
 			})
 		}
@@ -166,9 +166,9 @@ func (d *overrideApplier) lookUpAll(ctx context.Context, hosts []string) [][]net
 	return addresses
 }
 
-func (d *overrideApplier) warnOnce(w config.Warning) {
-	if !d.warned[w] {
-		d.warned[w] = true
-		d.Warn(w)
+func (o *overrideApplier) warnOnce(w config.Warning) {
+	if !o.warned[w] {
+		o.warned[w] = true
+		o.Warn(w)
 	}
 }

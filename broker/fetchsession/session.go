@@ -32,8 +32,8 @@ type PartitionResult struct {
 	Data, Failed, Diverging bool
 }
 
-func (a PartitionResult) offsets() offsets {
-	return offsets{a.HighWatermark, a.LastStableOffset, a.LogStartOffset}
+func (p PartitionResult) offsets() offsets {
+	return offsets{p.HighWatermark, p.LastStableOffset, p.LogStartOffset}
 }
 
 type offsets struct{ highWatermark, lastStable, logStart cluster.Offset }
@@ -122,12 +122,12 @@ type Handle struct {
 }
 
 // ID is the id of the session.
-func (t Handle) ID() int32 { return t.session.id }
+func (h Handle) ID() int32 { return h.session.id }
 
 // EachPartition calls fn with each partition, in the order in which they are to be served. fn may
 // set Topic and must not block.
-func (t Handle) EachPartition(reportCount func(int), fn func(*CachedPartition)) {
-	s := t.session
+func (h Handle) EachPartition(reportCount func(int), fn func(*CachedPartition)) {
+	s := h.session
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	reportCount(len(s.parts))
@@ -139,11 +139,11 @@ func (t Handle) EachPartition(reportCount func(int), fn func(*CachedPartition)) 
 // RecordResults calls fn, which calls record once per partition to learn whether the response
 // must include it. If a later request has overtaken this one, it returns ErrInvalidEpoch without
 // calling fn (F1).
-func (t Handle) RecordResults(fn func(record func(*CachedPartition, PartitionResult) bool)) error {
-	s := t.session
+func (h Handle) RecordResults(fn func(record func(*CachedPartition, PartitionResult) bool)) error {
+	s := h.session
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.epoch != t.epoch {
+	if s.epoch != h.epoch {
 		return ErrInvalidEpoch
 	}
 	fn(s.recordResultFn)

@@ -70,68 +70,68 @@ func (g *Groups) Stats() Stats {
 
 // updateGroupLabels moves a group in the metrics from its previous type and state to the current ones. Zero labels mean that
 // the group is not counted.
-func (c *groupMetrics) updateGroupLabels(previous *metricLabels, current metricLabels) {
+func (g *groupMetrics) updateGroupLabels(previous *metricLabels, current metricLabels) {
 	if *previous == current {
 		return
 	}
 	if current.state == group.PreparingRebalance {
-		c.countRebalance(current.typ)
+		g.countRebalance(current.typ)
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	g.mu.Lock()
+	defer g.mu.Unlock()
 	if *previous != (metricLabels{}) {
-		if c.members[*previous]--; c.members[*previous] == 0 {
-			delete(c.members, *previous)
+		if g.members[*previous]--; g.members[*previous] == 0 {
+			delete(g.members, *previous)
 		}
 	}
 	if current != (metricLabels{}) {
-		c.members[current]++
+		g.members[current]++
 	}
 	*previous = current
 }
 
 // countRebalances counts one rebalance for each target assignment metadata record in records.
-func (c *groupMetrics) countRebalances(records []group.Record) {
+func (g *groupMetrics) countRebalances(records []group.Record) {
 	for _, r := range records {
 		if r.Value == nil || len(r.Key) < 2 {
 			continue
 		}
 		for _, k := range groupKinds {
 			if k.multiRecord && k.target == group.RecordType(binary.BigEndian.Uint16(r.Key)) {
-				c.countRebalance(k.typ)
+				g.countRebalance(k.typ)
 			}
 		}
 	}
 }
 
-func (c *groupMetrics) countRebalance(typ group.Type) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.rebalances[typ]++
+func (g *groupMetrics) countRebalance(typ group.Type) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.rebalances[typ]++
 }
 
 // countCommits counts the successful commits in a reply.
-func (c *groupMetrics) countCommits(r group.Reply) {
+func (g *groupMetrics) countCommits(r group.Reply) {
 	if r.Commit == nil || r.Err != nil {
 		return
 	}
 	for _, err := range r.Commit.Partitions {
 		if err == nil {
-			c.commits.Add(1)
+			g.commits.Add(1)
 		}
 	}
 }
 
 // setSweepCounts stores the counts from a shard's completed sweep.
-func (c *groupMetrics) setSweepCounts(s *shard, t sweepCounts) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.tallies[s] = t
+func (g *groupMetrics) setSweepCounts(s *shard, t sweepCounts) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.tallies[s] = t
 }
 
 // removeShard drops an unloaded shard's counts.
-func (c *groupMetrics) removeShard(s *shard) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	delete(c.tallies, s)
+func (g *groupMetrics) removeShard(s *shard) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	delete(g.tallies, s)
 }

@@ -25,21 +25,21 @@ func bloomFilterBits(id string) (word, bits uint64) {
 	return h >> 24 % bloomFilterWords, bits
 }
 
-func (s *groupBloomFilter) add(id string) {
-	if s.words == nil {
-		s.words = make([]uint64, bloomFilterWords)
+func (g *groupBloomFilter) add(id string) {
+	if g.words == nil {
+		g.words = make([]uint64, bloomFilterWords)
 	}
 	word, bits := bloomFilterBits(id)
-	s.words[word] |= bits
+	g.words[word] |= bits
 }
 
 // mayContain returns false only if the group is certainly not stored.
-func (s *groupBloomFilter) mayContain(id string) bool {
-	if s.words == nil {
+func (g *groupBloomFilter) mayContain(id string) bool {
+	if g.words == nil {
 		return false
 	}
 	word, bits := bloomFilterBits(id)
-	return s.words[word]&bits == bits
+	return g.words[word]&bits == bits
 }
 
 // addGroupsToBloomFilter adds the groups of appended records to the Bloom filter.

@@ -45,16 +45,16 @@ func newShareGroup(g *Groups, c *share.Group) *shareGroup {
 }
 
 // Expires returns false, as in Apache Kafka: a share group that expired and was recreated would skip its backlog.
-func (c *shareGroup) Expires() bool { return false }
+func (s *shareGroup) Expires() bool { return false }
 
-func (c *shareGroup) Idle() bool { return c.Empty() }
+func (s *shareGroup) Idle() bool { return s.Empty() }
 
-func (c *shareGroup) Tick(now time.Time) group.Effects {
-	return c.Group.Tick(now, c.groups.shareEnv(c.ID()))
+func (s *shareGroup) Tick(now time.Time) group.Effects {
+	return s.Group.Tick(now, s.groups.shareEnv(s.ID()))
 }
 
-func (c *shareGroup) Commit(_ time.Time, req group.CommitRequest) group.Effects {
-	return group.Effects{Replies: []group.Reply{{Token: req.Token, Err: c.CheckCommit(req)}}}
+func (s *shareGroup) Commit(_ time.Time, req group.CommitRequest) group.Effects {
+	return group.Effects{Replies: []group.Reply{{Token: req.Token, Err: s.CheckCommit(req)}}}
 }
 
 func (g *Groups) shareConfig(img *image.Image, groupID string) config.ShareGroup {

@@ -225,11 +225,11 @@ func (s *shard) beginGroupSweep(now time.Time, id string) error {
 }
 
 // topicDeleted reports whether the topic of an offset was deleted.
-func (w *sweep) topicDeleted(img *image.Image, o group.StoredOffset) bool {
+func (s *sweep) topicDeleted(img *image.Image, o group.StoredOffset) bool {
 	if topicDeleted(img, o) {
 		return true
 	}
-	at, ok := w.deleted[o.Topic]
+	at, ok := s.deleted[o.Topic]
 	return ok && o.TopicID.IsZero() && o.CommitTime.Before(at)
 }
 

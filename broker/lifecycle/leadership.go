@@ -32,69 +32,69 @@ func NewLeadership(cfg HandoverConfig) *Leadership {
 }
 
 // Follow sets the broker's lease and subscribes to metadata changes until cancel is called.
-func (s *Leadership) Follow(lease Lease) (cancel func()) {
-	s.Lease = lease
-	return s.cfg.Metadata.Subscribe(func(img *image.Image, _ *image.Delta) {
-		s.changed.Store(new(time.Now()))
-		if b, ok := img.Broker(s.cfg.Self); !ok || !b.Active() || b.Epoch != lease.Epoch() {
-			s.rejoined.Store(false)
+func (l *Leadership) Follow(lease Lease) (cancel func()) {
+	l.Lease = lease
+	return l.cfg.Metadata.Subscribe(func(img *image.Image, _ *image.Delta) {
+		l.changed.Store(new(time.Now()))
+		if b, ok := img.Broker(l.cfg.Self); !ok || !b.Active() || b.Epoch != lease.Epoch() {
+			l.rejoined.Store(false)
 			lease.HeartbeatNow()
 		}
 	})
 }
 
 // DiskHung reports whether one of this broker's disks hangs. It is always false for a broker that is not part of a cluster.
-func (s *Leadership) DiskHung() bool {
-	return s.cfg.Disks.Condition() == cluster.Unhealthy && s.cfg.Metadata.Image().Clustered()
+func (l *Leadership) DiskHung() bool {
+	return l.cfg.Disks.Condition() == cluster.Unhealthy && l.cfg.Metadata.Image().Clustered()
 }
 
 // BlockedByHungDisk reports whether an append to a partition would wait for a hung disk.
-func (s *Leadership) BlockedByHungDisk(tp cluster.TopicPartition) bool {
-	if !s.DiskHung() {
+func (l *Leadership) BlockedByHungDisk(tp cluster.TopicPartition) bool {
+	if !l.DiskHung() {
 		return false
 	}
-	dir, ok := s.cfg.Roles.DirOf(tp)
-	return ok && s.cfg.Disks.Blocks(dir)
+	dir, ok := l.cfg.Roles.DirOf(tp)
+	return ok && l.cfg.Disks.Blocks(dir)
 }
 
 // ConfirmMetadataCurrent waits up to a second for the metadata image to catch up with the controller, and reports whether it did.
-func (s *Leadership) ConfirmMetadataCurrent(ctx context.Context) bool {
+func (l *Leadership) ConfirmMetadataCurrent(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	return s.cfg.Metadata.CatchUp(ctx) == nil
+	return l.cfg.Metadata.CatchUp(ctx) == nil
 }
 
 // AwaitRole waits briefly for a newly elected local replica to take the leader role, and reports whether it is leader.
-func (s *Leadership) AwaitRole(tp cluster.TopicPartition) bool {
-	if !s.Leads(tp) {
+func (l *Leadership) AwaitRole(tp cluster.TopicPartition) bool {
+	if !l.Leads(tp) {
 		return false
 	}
-	ctx, cancel := context.WithDeadline(context.Background(), s.changed.Load().Add(roleChangeTimeout))
+	ctx, cancel := context.WithDeadline(context.Background(), l.changed.Load().Add(roleChangeTimeout))
 	defer cancel()
-	return s.cfg.Roles.AwaitLeadership(ctx, tp) && s.Leads(tp)
+	return l.cfg.Roles.AwaitLeadership(ctx, tp) && l.Leads(tp)
 }
 
 // Ready runs the readiness checks that apply only to a broker in a cluster.
-func (s *Leadership) Ready() (bool, []string) {
-	for replica := range s.cfg.Replicas {
+func (l *Leadership) Ready() (bool, []string) {
+	for replica := range l.cfg.Replicas {
 		tp := replica.TopicPartition()
-		sure := s.Leads(tp)
-		if _, p, ok := s.cfg.Metadata.Image().Partition(tp); ok && p.Leader == s.cfg.Self && !sure {
+		sure := l.Leads(tp)
+		if _, p, ok := l.cfg.Metadata.Image().Partition(tp); ok && p.Leader == l.cfg.Self && !sure {
 			return false, []string{"broker: cut off from the controller and the other replicas, which may have taken over its partitions"}
 		}
 	}
-	return s.checkReplicasInSync()
+	return l.checkReplicasInSync()
 }
 
 // checkReplicasInSync is the readiness check that this broker's replicas have rejoined their ISRs, which a rolling restart waits for. It
 // ignores replicas that are leaderless, offline or still being added, since waiting would not help them.
-func (s *Leadership) checkReplicasInSync() (bool, []string) {
-	if s.rejoined.Load() {
+func (l *Leadership) checkReplicasInSync() (bool, []string) {
+	if l.rejoined.Load() {
 		return true, nil
 	}
-	img, self := s.cfg.Metadata.Image(), s.cfg.Self
+	img, self := l.cfg.Metadata.Image(), l.cfg.Self
 	behind, example := 0, ""
-	for replica := range s.cfg.Replicas {
+	for replica := range l.cfg.Replicas {
 		tp := replica.TopicPartition()
 		_, p, ok := img.Partition(tp)
 		if !ok || p.Leader == cluster.NoBroker {
@@ -110,6 +110,6 @@ func (s *Leadership) checkReplicasInSync() (bool, []string) {
 	if behind > 0 {
 		return false, []string{fmt.Sprintf("replication: %d replicas are not in sync yet, such as %s", behind, example)}
 	}
-	s.rejoined.Store(true)
+	l.rejoined.Store(true)
 	return true, nil
 }

@@ -26,22 +26,22 @@ type lease struct {
 }
 
 // extendedTo returns a copy of the lease that lasts at least until the given time, but not beyond its session.
-func (s lease) extendedTo(until time.Time) *lease {
-	if until.After(s.until) {
-		s.until = until
+func (l lease) extendedTo(until time.Time) *lease {
+	if until.After(l.until) {
+		l.until = until
 	}
-	s.until = earlier(s.until, s.sessionEnd)
-	return &s
+	l.until = earlier(l.until, l.sessionEnd)
+	return &l
 }
 
 // extendedByContact returns a copy of the lease, extended because the controller has noted a call made at time asked. Such a
 // call needs no disk, so a slow metadata log has the whole session to answer a heartbeat. A new controller waits for at least
 // half the timeout. An expired lease stays expired, since the controller may have fenced the broker before the call.
-func (s lease) extendedByContact(asked, answered time.Time) *lease {
-	if !answered.Before(s.until) {
-		return &s
+func (l lease) extendedByContact(asked, answered time.Time) *lease {
+	if !answered.Before(l.until) {
+		return &l
 	}
-	return s.extendedTo(asked.Add(s.timeout / 2))
+	return l.extendedTo(asked.Add(l.timeout / 2))
 }
 
 func earlier(a, b time.Time) time.Time { return slices.MinFunc([]time.Time{a, b}, time.Time.Compare) }
@@ -49,43 +49,43 @@ func earlier(a, b time.Time) time.Time { return slices.MinFunc([]time.Time{a, b}
 // extendedByPeerConfirmations returns a copy of the lease, extended with the result of a Cluster.LeaseWitnesses call made at
 // time asked. Brokers that vouched or are down cannot take over for half the timeout, because a new controller waits at
 // least that long. A broker that may have been leader when it went down does not count, since it may have accepted records.
-func (s lease) extendedByPeerConfirmations(asked time.Time, vouching []cluster.BrokerID, down map[cluster.BrokerID]time.Time) *lease {
+func (l lease) extendedByPeerConfirmations(asked time.Time, vouching []cluster.BrokerID, down map[cluster.BrokerID]time.Time) *lease {
 	next := map[cluster.BrokerID]time.Time{}
-	maps.Copy(next, s.noTakeoverUntil)
+	maps.Copy(next, l.noTakeoverUntil)
 	vouched := map[cluster.BrokerID]time.Time{}
-	maps.Copy(vouched, s.vouchedUntil)
+	maps.Copy(vouched, l.vouchedUntil)
 	for _, id := range vouching {
-		next[id] = asked.Add(s.timeout / 2)
+		next[id] = asked.Add(l.timeout / 2)
 		vouched[id] = next[id]
 	}
 	for id, since := range down {
-		if since.Before(s.until) || since.Before(s.noTakeoverUntil[id]) {
-			next[id] = asked.Add(s.timeout / 2)
+		if since.Before(l.until) || since.Before(l.noTakeoverUntil[id]) {
+			next[id] = asked.Add(l.timeout / 2)
 		}
 	}
-	s.noTakeoverUntil = next
-	s.vouchedUntil = vouched
-	return &s
+	l.noTakeoverUntil = next
+	l.vouchedUntil = vouched
+	return &l
 }
 
 // rulesOutLeaderChange reports whether no other replica can have become p's leader unnoticed by self.
-func (s lease) rulesOutLeaderChange(img *image.Image, p *image.Partition, self cluster.BrokerID, now time.Time) bool {
-	if now.Before(s.until) {
+func (l lease) rulesOutLeaderChange(img *image.Image, p *image.Partition, self cluster.BrokerID, now time.Time) bool {
+	if now.Before(l.until) {
 		return true
 	}
 	mayHaveTakenOver := func(id cluster.BrokerID) bool {
 		b, ok := img.Broker(id)
 		unfenced := ok && !b.Fenced
 		electable := unfenced || slices.Contains(p.ISR, id) || slices.Contains(p.ELR, id)
-		return id != self && electable && !now.Before(s.noTakeoverUntil[id])
+		return id != self && electable && !now.Before(l.noTakeoverUntil[id])
 	}
 	return !slices.ContainsFunc(p.Replicas, mayHaveTakenOver)
 }
 
 // lapsed reports whether another unfenced broker may have taken over partitions unnoticed by self.
-func (s lease) lapsed(img *image.Image, self cluster.BrokerID, now time.Time) bool {
-	return !now.Before(s.until) && slices.ContainsFunc(img.Brokers(), func(b *image.Broker) bool {
-		return b.ID != self && !b.Fenced && !now.Before(s.noTakeoverUntil[b.ID])
+func (l lease) lapsed(img *image.Image, self cluster.BrokerID, now time.Time) bool {
+	return !now.Before(l.until) && slices.ContainsFunc(img.Brokers(), func(b *image.Broker) bool {
+		return b.ID != self && !b.Fenced && !now.Before(l.noTakeoverUntil[b.ID])
 	})
 }
 

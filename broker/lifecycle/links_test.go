@@ -25,35 +25,35 @@ type fakeLinks struct {
 	delay time.Duration // how long broker 2 takes to answer a ping
 }
 
-func (c *fakeLinks) Image() (img *image.Image) {
-	c.set(func() { img = c.img })
+func (f *fakeLinks) Image() (img *image.Image) {
+	f.set(func() { img = f.img })
 	return img
 }
 
-func (c *fakeLinks) ping(ctx context.Context, id cluster.BrokerID) bool {
+func (f *fakeLinks) ping(ctx context.Context, id cluster.BrokerID) bool {
 	var delay time.Duration
-	c.set(func() { delay = c.delay })
+	f.set(func() { delay = f.delay })
 	return id != 2 || chans.Sleep(ctx, delay)
 }
 
 // register registers and unfences a new process of a broker.
-func (c *fakeLinks) register(id cluster.BrokerID) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.apply(command.BrokerRegistered{ID: id})
-	b, _ := c.img.Broker(id)
-	c.apply(command.BrokerState{ID: id, Epoch: b.Epoch})
+func (f *fakeLinks) register(id cluster.BrokerID) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.apply(command.BrokerRegistered{ID: id})
+	b, _ := f.img.Broker(id)
+	f.apply(command.BrokerState{ID: id, Epoch: b.Epoch})
 }
 
-func (c *fakeLinks) apply(r command.Record) {
-	img, _, err := c.img.Apply(image.Position{Index: c.img.Index() + 1, Term: 1},
-		command.Command{Level: 1, ControllerEpoch: 1, Sequence: c.img.Index(), Records: []command.Record{r}})
-	require.NoError(c.t, err)
-	c.img = img
+func (f *fakeLinks) apply(r command.Record) {
+	img, _, err := f.img.Apply(image.Position{Index: f.img.Index() + 1, Term: 1},
+		command.Command{Level: 1, ControllerEpoch: 1, Sequence: f.img.Index(), Records: []command.Record{r}})
+	require.NoError(f.t, err)
+	f.img = img
 }
 
-func (c *fakeLinks) complained() bool {
-	return slices.ContainsFunc(c.sent(), func(beat request.Heartbeat) bool { return len(beat.Unreached) > 0 })
+func (f *fakeLinks) complained() bool {
+	return slices.ContainsFunc(f.sent(), func(beat request.Heartbeat) bool { return len(beat.Unreached) > 0 })
 }
 
 func withLinks(t *testing.T, delay time.Duration, test func(*testing.T, *fakeLinks, *Lifecycle)) {

@@ -23,14 +23,14 @@ type writePause struct {
 }
 
 // Enter counts a request, and blocks a write while writes are paused. If it returns true, the caller must call Leave.
-func (t *WriteGate) Enter(q *wire.Request) (write bool) {
-	t.requests.Add(1)
+func (w *WriteGate) Enter(q *wire.Request) (write bool) {
+	w.requests.Add(1)
 	if q.Key != wire.KeyProduce && q.Key != wire.KeyOffsetCommit {
 		return false
 	}
-	t.writing.Add(1)
-	if p := t.paused.Load(); p != nil {
-		t.Leave()
+	w.writing.Add(1)
+	if p := w.paused.Load(); p != nil {
+		w.Leave()
 		<-p.resumed
 		return false
 	}
@@ -38,40 +38,40 @@ func (t *WriteGate) Enter(q *wire.Request) (write bool) {
 }
 
 // Leave ends a write that Enter admitted.
-func (t *WriteGate) Leave() {
-	if t.writing.Add(-1) > 0 {
+func (w *WriteGate) Leave() {
+	if w.writing.Add(-1) > 0 {
 		return
 	}
-	if p := t.paused.Load(); p != nil {
+	if p := w.paused.Load(); p != nil {
 		chans.Signal(p.left)
 	}
 }
 
 // pause holds new writes back until resume is called, for writePauseMax at most.
-func (t *WriteGate) pause() (resume func()) {
+func (w *WriteGate) pause() (resume func()) {
 	p := &writePause{resumed: make(chan struct{}), left: make(chan struct{}, 1)}
-	t.paused.Store(p)
+	w.paused.Store(p)
 	resume = sync.OnceFunc(func() { close(p.resumed) })
 	time.AfterFunc(writePauseMax, resume)
 	return resume
 }
 
 // awaitWrites returns once the writes that began before the pause have ended.
-func (t *WriteGate) awaitWrites(ctx context.Context) {
-	for t.writing.Load() > 0 && ctx.Err() == nil {
+func (w *WriteGate) awaitWrites(ctx context.Context) {
+	for w.writing.Load() > 0 && ctx.Err() == nil {
 		select {
-		case <-t.paused.Load().left:
+		case <-w.paused.Load().left:
 		case <-ctx.Done():
 		}
 	}
 }
 
 // awaitClientsIdle returns once clients have stopped sending.
-func (t *WriteGate) awaitClientsIdle(ctx context.Context) {
+func (w *WriteGate) awaitClientsIdle(ctx context.Context) {
 	for range clientDrainTimeout / clientIdleThreshold {
-		before := t.requests.Load()
+		before := w.requests.Load()
 		chans.Sleep(ctx, clientIdleThreshold)
-		if t.requests.Load() == before {
+		if w.requests.Load() == before {
 			return
 		}
 	}

@@ -41,9 +41,9 @@ func FingerprintLast(b recordbatch.Batch) (last Fingerprint) {
 }
 
 // IsIn reports whether the verified batches hold the record.
-func (p Fingerprint) IsIn(f Fetched) bool {
-	for other := range (Fetched{p.Offset, f.Records}).Fingerprints {
-		return other == p
+func (fi Fingerprint) IsIn(f Fetched) bool {
+	for other := range (Fetched{fi.Offset, f.Records}).Fingerprints {
+		return other == fi
 	}
 	return false
 }

@@ -75,38 +75,38 @@ type CopiedTopic struct {
 }
 
 // Notes names what a promotion leaves at the source, each with its remedy.
-func (v Inventory) Notes(here Destination) []finding.Finding {
+func (i Inventory) Notes(here Destination) []finding.Finding {
 	var notes noteList
-	for _, g := range v.ShareGroups {
+	for _, g := range i.ShareGroups {
 		notes = append(notes, g.notes(here)...)
 	}
 	notes.add("groups-are-not-selected", "--groups leaves out these groups, which lose their place: %s; add those that move with `mirror alter --groups`",
-		slices.DeleteFunc(slices.Clone(v.Groups), here.Selection.Group))
-	groupConfigs, unreadable := v.missingGroupConfigs(here)
+		slices.DeleteFunc(slices.Clone(i.Groups), here.Selection.Group))
+	groupConfigs, unreadable := i.missingGroupConfigs(here)
 	notes.add("group-configs-are-not-copied", "group configs are not copied: %s; set them with `strandline group alter`", groupConfigs)
 	notes.add("user-may-not-look", "the mirror's user may not look at the configs of these groups, which are not copied: %s; grant it DescribeConfigs on them there, or check them yourself", unreadable)
-	notes.add("users-are-not-copied", "SCRAM users are not copied, because the source does not give out passwords: %s; create those that move with `strandline user set`", v.missingUsers(here))
-	notes.add("acls-are-left-behind", "these ACLs of the source are not here: %s; add those that clients need with `strandline acl grant`", v.missingACLs(here))
-	notes.add("quotas-are-not-copied", "quotas are not copied: %s; set them with `strandline quota set`", v.missingQuotas(here))
-	notes.add("broker-configs-are-not-copied", "broker configs that were set at run time are not copied: %s; put those that you need into this cluster's server configuration", v.missingBrokerConfigs(here))
-	notes.add("client-metrics-are-not-copied", "client metrics subscriptions are not supported here: %s; collect those metrics from the clients themselves", v.Subscriptions)
+	notes.add("users-are-not-copied", "SCRAM users are not copied, because the source does not give out passwords: %s; create those that move with `strandline user set`", i.missingUsers(here))
+	notes.add("acls-are-left-behind", "these ACLs of the source are not here: %s; add those that clients need with `strandline acl grant`", i.missingACLs(here))
+	notes.add("quotas-are-not-copied", "quotas are not copied: %s; set them with `strandline quota set`", i.missingQuotas(here))
+	notes.add("broker-configs-are-not-copied", "broker configs that were set at run time are not copied: %s; put those that you need into this cluster's server configuration", i.missingBrokerConfigs(here))
+	notes.add("client-metrics-are-not-copied", "client metrics subscriptions are not supported here: %s; collect those metrics from the clients themselves", i.Subscriptions)
 	const transactionsRemedy = "producers get new producer ids here, so stop an application that resumes transactions, such as Flink, with a final savepoint"
-	notes.add("transactional-ids-are-not-copied", "transactional ids are not copied: %s; "+transactionsRemedy, v.TransactionalIDs)
-	if v.RanTransactions && len(v.TransactionalIDs) == 0 {
+	notes.add("transactional-ids-are-not-copied", "transactional ids are not copied: %s; "+transactionsRemedy, i.TransactionalIDs)
+	if i.RanTransactions && len(i.TransactionalIDs) == 0 {
 		notes = append(notes, Finding("transactional-ids-are-not-copied",
 			"transactional ids are not copied, and the source has run transactions; it lists only the ids that the mirror's user may describe, and none before Kafka 3.0; "+transactionsRemedy))
 	}
-	if v.IssuesTokens {
+	if i.IssuesTokens {
 		notes = append(notes, Finding("delegation-tokens-are-not-copied", "the source has delegation tokens enabled, which are not supported here; if `kafka-delegation-tokens.sh --describe` lists any, give their owners another login with `strandline user set`"))
 	}
-	if v.HasSchemas && !here.CopiesSchemas {
+	if i.HasSchemas && !here.CopiesSchemas {
 		notes = append(notes, Finding("schemas-are-left-behind", "the source stores a schema registry, which this mirror does not import; use `mirror alter --schemas` or `strandline schema import`, unless you keep that registry"))
 	}
-	return append(notes, v.unreadNotes()...)
+	return append(notes, i.unreadNotes()...)
 }
 
-func (v Inventory) missingGroupConfigs(here Destination) (missing, unreadable []string) {
-	for _, c := range v.GroupConfigs {
+func (i Inventory) missingGroupConfigs(here Destination) (missing, unreadable []string) {
+	for _, c := range i.GroupConfigs {
 		if c.Overrides == nil {
 			unreadable = append(unreadable, c.Group)
 		} else if settings := differing(c.Overrides, here.GroupConfigs(c.Group)); len(settings) > 0 {
@@ -126,9 +126,9 @@ func differing(source, ours map[string]string) (settings []string) {
 	return settings
 }
 
-func (v Inventory) missingUsers(here Destination) (missing []string) {
+func (i Inventory) missingUsers(here Destination) (missing []string) {
 	mechanisms := map[string][]string{}
-	for _, u := range v.Users {
+	for _, u := range i.Users {
 		if _, ok := here.Access.Credential(u.Name, u.Mechanism); !ok {
 			mechanisms[u.Name] = append(mechanisms[u.Name], u.Mechanism.String())
 		}
@@ -142,11 +142,11 @@ func (v Inventory) missingUsers(here Destination) (missing []string) {
 
 // missingACLs leaves out denials of Write to everyone, which stop the source's producers before a promotion. A mirror
 // that copies ACLs has its own notes about those that it skips.
-func (v Inventory) missingACLs(here Destination) (missing []string) {
+func (i Inventory) missingACLs(here Destination) (missing []string) {
 	if here.CopiesACLs {
 		return nil
 	}
-	for _, a := range v.ACLs {
+	for _, a := range i.ACLs {
 		stopsProducers := a.Permission == access.Deny && a.Operation == access.Write && a.Principal == "User:*"
 		if row := a.Row(); !stopsProducers && here.Access.StoredRow(row) != row {
 			missing = append(missing, "("+a.String()+")")
@@ -155,8 +155,8 @@ func (v Inventory) missingACLs(here Destination) (missing []string) {
 	return missing
 }
 
-func (v Inventory) missingQuotas(here Destination) (missing []string) {
-	for _, q := range v.Quotas {
+func (i Inventory) missingQuotas(here Destination) (missing []string) {
+	for _, q := range i.Quotas {
 		if value, ok := here.Access.Quota(q.Entity, q.Key); !ok || value != q.Value {
 			missing = append(missing, fmt.Sprintf("%s (%s=%s)", entityText(q.Entity), q.Key, strconv.FormatFloat(q.Value, 'f', -1, 64)))
 		}
@@ -180,8 +180,8 @@ func entityText(e access.Entity) string {
 	return strings.Join(parts, " with ")
 }
 
-func (v Inventory) missingBrokerConfigs(here Destination) (missing []string) {
-	for _, c := range v.BrokerConfigs {
+func (i Inventory) missingBrokerConfigs(here Destination) (missing []string) {
+	for _, c := range i.BrokerConfigs {
 		ours, ok := here.ClusterConfigs[c.Key]
 		setByKafka := c == BrokerConfig{"min.insync.replicas", "1"} // Kafka 4 stores this default by itself
 		if (!ok || ours != c.Value) && !setByKafka && !isThrottle(c.Key) {
@@ -195,9 +195,9 @@ func (v Inventory) missingBrokerConfigs(here Destination) (missing []string) {
 func isThrottle(key string) bool { return strings.Contains(key, ".throttled.") }
 
 // unreadNotes returns one note for each missing right, and one for each other failure.
-func (v Inventory) unreadNotes() (notes noteList) {
+func (i Inventory) unreadNotes() (notes noteList) {
 	denied := map[string][]string{}
-	for _, u := range v.Unread {
+	for _, u := range i.Unread {
 		if u.Right != "" {
 			denied[u.Right] = append(denied[u.Right], u.What)
 		} else {

@@ -76,20 +76,20 @@ func (s sourceReader) inventory(ctx context.Context) (mirror.Inventory, error) {
 	return v.found, nil
 }
 
-func (v *survey) readGroups(ctx context.Context) error {
-	listed, err := kadm.NewClient(v.client).ListGroups(ctx)
+func (s *survey) readGroups(ctx context.Context) error {
+	listed, err := kadm.NewClient(s.client).ListGroups(ctx)
 	var shareGroups []string
 	for _, g := range listed.Sorted() {
 		if g.ProtocolType == shareProtocol {
 			shareGroups = append(shareGroups, g.Group)
 		} else {
-			v.found.Groups = append(v.found.Groups, g.Group)
+			s.found.Groups = append(s.found.Groups, g.Group)
 		}
 	}
 	for names := range slices.Chunk(shareGroups, namesPerRequest) {
-		queues := v.readQueues(ctx, names)
+		queues := s.readQueues(ctx, names)
 		for _, name := range names {
-			v.found.ShareGroups = append(v.found.ShareGroups, mirror.ShareGroup{Name: name, Topics: queues[name]})
+			s.found.ShareGroups = append(s.found.ShareGroups, mirror.ShareGroup{Name: name, Topics: queues[name]})
 		}
 	}
 	return err
@@ -97,13 +97,13 @@ func (v *survey) readGroups(ctx context.Context) error {
 
 // readQueues returns the partitions of share groups, by group and topic. It leaves out the groups that the source does
 // not describe, which are named all the same.
-func (v *survey) readQueues(ctx context.Context, groups []string) map[string]map[string][]mirror.Queue {
+func (s *survey) readQueues(ctx context.Context, groups []string) map[string]map[string][]mirror.Queue {
 	req := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
 	for _, name := range groups {
 		req.Groups = append(req.Groups, kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: name})
 	}
 	all := map[string]map[string][]mirror.Queue{}
-	for _, shard := range v.client.RequestSharded(ctx, req) {
+	for _, shard := range s.client.RequestSharded(ctx, req) {
 		resp, ok := shard.Resp.(*kmsg.DescribeShareGroupOffsetsResponse)
 		if !ok || shard.Err != nil {
 			continue
@@ -130,34 +130,34 @@ func queuesOf(t kmsg.DescribeShareGroupOffsetsResponseGroupTopic, version int16)
 	return queues
 }
 
-func (v *survey) readUsers(ctx context.Context) error {
+func (s *survey) readUsers(ctx context.Context) error {
 	req := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()
 	req.Users = []kmsg.DescribeUserSCRAMCredentialsRequestUser{} // null also means all, but Kafka 4.4 never answers it with a refusal
-	resp, err := req.RequestWith(ctx, v.client)
+	resp, err := req.RequestWith(ctx, s.client)
 	if err != nil {
 		return err
 	}
 	for _, u := range resp.Results {
 		for _, c := range u.CredentialInfos {
-			v.found.Users = append(v.found.Users, mirror.User{Name: u.User, Mechanism: access.Mechanism(c.Mechanism)})
+			s.found.Users = append(s.found.Users, mirror.User{Name: u.User, Mechanism: access.Mechanism(c.Mechanism)})
 		}
 	}
 	return kerr.ErrorForCode(resp.ErrorCode)
 }
 
-func (v *survey) readACLs(ctx context.Context) (err error) {
-	if v.clusterRight(ctx) == mirror.RightMissing { // Kafka would log its refusal as an error, with a stack trace
+func (s *survey) readACLs(ctx context.Context) (err error) {
+	if s.clusterRight(ctx) == mirror.RightMissing { // Kafka would log its refusal as an error, with a stack trace
 		return kerr.ClusterAuthorizationFailed
 	}
-	v.found.ACLs, err = v.acls(ctx)
+	s.found.ACLs, err = s.acls(ctx)
 	if errors.Is(err, kerr.SecurityDisabled) {
 		return nil
 	}
 	return err
 }
 
-func (v *survey) readQuotas(ctx context.Context) error {
-	resp, err := kmsg.NewPtrDescribeClientQuotasRequest().RequestWith(ctx, v.client)
+func (s *survey) readQuotas(ctx context.Context) error {
+	resp, err := kmsg.NewPtrDescribeClientQuotasRequest().RequestWith(ctx, s.client)
 	if err != nil {
 		return err
 	}
@@ -171,17 +171,17 @@ func (v *survey) readQuotas(ctx context.Context) error {
 		}
 		entity := access.Entity{User: names["user"], ClientID: names["client-id"], IP: names["ip"]}
 		for _, limit := range e.Values {
-			v.found.Quotas = append(v.found.Quotas, access.Quota{Entity: entity, Key: limit.Key, Value: limit.Value})
+			s.found.Quotas = append(s.found.Quotas, access.Quota{Entity: entity, Key: limit.Key, Value: limit.Value})
 		}
 	}
 	return kerr.ErrorForCode(resp.ErrorCode)
 }
 
 // readBrokerConfigs also learns whether the source issues delegation tokens. A listing of those would hand their secrets to this broker.
-func (v *survey) readBrokerConfigs(ctx context.Context) error {
+func (s *survey) readBrokerConfigs(ctx context.Context) error {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics = []kmsg.MetadataRequestTopic{}
-	meta, err := v.metadata(ctx, req)
+	meta, err := s.metadata(ctx, req)
 	if err != nil {
 		return err
 	}
@@ -189,25 +189,25 @@ func (v *survey) readBrokerConfigs(ctx context.Context) error {
 	for _, b := range meta.Brokers {
 		brokers = append(brokers, strconv.Itoa(int(b.NodeID)))
 	}
-	described, failed := v.configs(ctx, kmsg.ConfigResourceTypeBroker, brokers)
+	described, failed := s.configs(ctx, kmsg.ConfigResourceTypeBroker, brokers)
 	for _, configs := range described {
 		for _, c := range configs {
 			dynamic := c.Source == kmsg.ConfigSourceDynamicBrokerConfig || c.Source == kmsg.ConfigSourceDynamicDefaultBrokerConfig
 			if dynamic {
-				v.found.BrokerConfigs = append(v.found.BrokerConfigs, mirror.BrokerConfig{Key: c.Name, Value: *cmp.Or(c.Value, new(string))})
+				s.found.BrokerConfigs = append(s.found.BrokerConfigs, mirror.BrokerConfig{Key: c.Name, Value: *cmp.Or(c.Value, new(string))})
 			}
 			if (c.Name == "delegation.token.secret.key" || c.Name == "delegation.token.master.key") && c.Source == kmsg.ConfigSourceStaticBrokerConfig {
-				v.found.IssuesTokens = true
+				s.found.IssuesTokens = true
 			}
 		}
 	}
 	return cmp.Or(slices.Collect(maps.Values(failed))...)
 }
 
-func (v *survey) readConfigResources(ctx context.Context) error {
+func (s *survey) readConfigResources(ctx context.Context) error {
 	req := kmsg.NewPtrListConfigResourcesRequest()
 	req.ResourceTypes = []int8{int8(kmsg.ConfigResourceTypeGroupConfig), int8(kmsg.ConfigResourceTypeClientMetrics)}
-	resp, err := req.RequestWith(ctx, v.client)
+	resp, err := req.RequestWith(ctx, s.client)
 	if err == nil {
 		err = kerr.ErrorForCode(resp.ErrorCode)
 	}
@@ -219,28 +219,28 @@ func (v *survey) readConfigResources(ctx context.Context) error {
 		if kmsg.ConfigResourceType(r.Type) == kmsg.ConfigResourceTypeGroupConfig {
 			groups = append(groups, r.Name)
 		} else {
-			v.found.Subscriptions = append(v.found.Subscriptions, r.Name)
+			s.found.Subscriptions = append(s.found.Subscriptions, r.Name)
 		}
 	}
 	if resp.Version == 0 { // Kafka 4.0 has group configs, but cannot list them
-		listed, err := kadm.NewClient(v.client).ListGroupsByType(ctx, []string{"consumer"})
+		listed, err := kadm.NewClient(s.client).ListGroupsByType(ctx, []string{"consumer"})
 		if err != nil {
 			return err
 		}
 		groups = listed.Groups()
 	}
-	return v.readGroupConfigs(ctx, groups)
+	return s.readGroupConfigs(ctx, groups)
 }
 
-func (v *survey) readGroupConfigs(ctx context.Context, groups []string) (err error) {
-	described, failed := v.configs(ctx, kmsg.ConfigResourceTypeGroupConfig, groups)
+func (s *survey) readGroupConfigs(ctx context.Context, groups []string) (err error) {
+	described, failed := s.configs(ctx, kmsg.ConfigResourceTypeGroupConfig, groups)
 	for _, name := range groups {
 		switch {
 		case failed[name] == nil:
 			own := valuesOf(described[name], func(c sourceConfig) bool { return c.Source == kmsg.ConfigSourceGroupConfig })
-			v.found.GroupConfigs = append(v.found.GroupConfigs, mirror.GroupConfig{Group: name, Overrides: own})
+			s.found.GroupConfigs = append(s.found.GroupConfigs, mirror.GroupConfig{Group: name, Overrides: own})
 		case errors.Is(failed[name], kerr.GroupAuthorizationFailed):
-			v.found.GroupConfigs = append(v.found.GroupConfigs, mirror.GroupConfig{Group: name})
+			s.found.GroupConfigs = append(s.found.GroupConfigs, mirror.GroupConfig{Group: name})
 		case !errors.Is(failed[name], kerr.InvalidRequest): // which a source without group configs answers
 			err = failed[name]
 		}
@@ -248,20 +248,20 @@ func (v *survey) readGroupConfigs(ctx context.Context, groups []string) (err err
 	return err
 }
 
-func (v *survey) readTransactionalIDs(ctx context.Context) error {
-	resp, err := kmsg.NewPtrListTransactionsRequest().RequestWith(ctx, v.client)
+func (s *survey) readTransactionalIDs(ctx context.Context) error {
+	resp, err := kmsg.NewPtrListTransactionsRequest().RequestWith(ctx, s.client)
 	if err != nil {
 		return err
 	}
 	for _, t := range resp.TransactionStates {
-		v.found.TransactionalIDs = append(v.found.TransactionalIDs, t.TransactionalID)
+		s.found.TransactionalIDs = append(s.found.TransactionalIDs, t.TransactionalID)
 	}
 	return kerr.ErrorForCode(resp.ErrorCode)
 }
 
-func (v *survey) readInternalTopics(ctx context.Context) error {
-	listed, err := v.lists(ctx, []string{cluster.TransactionsTopic, cluster.SchemasTopic, registryTopic})
-	v.found.RanTransactions = listed[cluster.TransactionsTopic]
-	v.found.HasSchemas = listed[cluster.SchemasTopic] || listed[registryTopic]
+func (s *survey) readInternalTopics(ctx context.Context) error {
+	listed, err := s.lists(ctx, []string{cluster.TransactionsTopic, cluster.SchemasTopic, registryTopic})
+	s.found.RanTransactions = listed[cluster.TransactionsTopic]
+	s.found.HasSchemas = listed[cluster.SchemasTopic] || listed[registryTopic]
 	return err
 }

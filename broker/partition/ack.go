@@ -15,28 +15,28 @@ type PendingAck struct {
 }
 
 // Done is closed when the outcome is known.
-func (c *PendingAck) Done() <-chan struct{} { return c.done }
+func (p *PendingAck) Done() <-chan struct{} { return p.done }
 
 // Err returns the outcome once Done is closed: nil, ErrNotLeader, ErrDiskFull,
 // ErrNotEnoughReplicasAfterAppend, ErrStorage or ErrClosed.
 // On an error the append may or may not survive.
-func (c *PendingAck) Err() error {
-	<-c.done
-	return c.err
+func (p *PendingAck) Err() error {
+	<-p.done
+	return p.err
 }
 
-func (c *PendingAck) resolve(err error) {
+func (p *PendingAck) resolve(err error) {
 	select {
-	case <-c.done:
+	case <-p.done:
 		return
 	default:
 	}
-	c.queuesLeft--
-	if err == nil && c.queuesLeft > 0 {
+	p.queuesLeft--
+	if err == nil && p.queuesLeft > 0 {
 		return
 	}
-	c.err = err
-	close(c.done)
+	p.err = err
+	close(p.done)
 }
 
 // ackQueue holds pending acks, sorted by the offset that they wait for. Acks are added in offset order, except those of

@@ -22,14 +22,14 @@ var appendBufferPool = sync.Pool{New: func() any { return &appendBuffers{} }}
 // appendBufferBytesMax is the size of the largest buffer that returns to the pool.
 const appendBufferBytesMax = 4 << 20
 
-func (s *appendBuffers) free() {
-	if cap(s.plain) > appendBufferBytesMax {
-		s.plain = nil
+func (a *appendBuffers) free() {
+	if cap(a.plain) > appendBufferBytesMax {
+		a.plain = nil
 	}
-	if cap(s.stored) > appendBufferBytesMax {
-		s.stored = nil
+	if cap(a.stored) > appendBufferBytesMax {
+		a.stored = nil
 	}
-	appendBufferPool.Put(s)
+	appendBufferPool.Put(a)
 }
 
 // validatedRecords is a validated append in the format and codec to be stored.
@@ -47,11 +47,11 @@ type batchValidator struct {
 // validateAndConvert validates each batch and converts it to its stored form. v0 and v1 message sets become batches. A batch is
 // rewritten if validation reports it as Irregular or the topic requires another codec; otherwise it is not copied. The result
 // is valid until s is freed.
-func (f batchValidator) validateAndConvert(req AppendRequest, settings *config.Topic, s *appendBuffers) (validatedRecords, error) {
+func (v batchValidator) validateAndConvert(req AppendRequest, settings *config.Topic, s *appendBuffers) (validatedRecords, error) {
 	rules := recordbatch.ValidationRules{
 		KeysRequired:    settings.CleanupPolicy.Compact(),
 		LogAppendTime:   settings.TimestampType == config.LogAppendTime,
-		CheckTimestamps: true, Now: f.now(),
+		CheckTimestamps: true, Now: v.now(),
 		TimestampBefore: settings.TimestampBeforeMax, TimestampAfter: settings.TimestampAfterMax,
 		RecordBytesMax: int(settings.MaxDecompressedBytes),
 	}
@@ -61,27 +61,27 @@ func (f batchValidator) validateAndConvert(req AppendRequest, settings *config.T
 	)
 	switch {
 	case req.Origin != FromClient, req.Forwarded != nil:
-		out, err = f.verifyBrokerBatches(req.Records)
+		out, err = v.verifyBrokerBatches(req.Records)
 	case req.MessageSet:
-		out, err = f.upconvertMessageSet(req.Records, settings, &rules, s)
+		out, err = v.upconvertMessageSet(req.Records, settings, &rules, s)
 	default:
-		out, err = f.validateClientBatch(req.Records, settings, &rules, s)
+		out, err = v.validateClientBatch(req.Records, settings, &rules, s)
 	}
 	if err == nil && int64(len(out.records)) > settings.SegmentBytes {
-		err = fmt.Errorf("%s: %w: %d bytes, segment.bytes %d", f.name, ErrRecordListTooLarge, len(out.records), settings.SegmentBytes)
+		err = fmt.Errorf("%s: %w: %d bytes, segment.bytes %d", v.name, ErrRecordListTooLarge, len(out.records), settings.SegmentBytes)
 	}
 	return out, err
 }
 
 // verifyBrokerBatches verifies batches that a broker built itself or has already validated with Prepare.
-func (f batchValidator) verifyBrokerBatches(records []byte) (validatedRecords, error) {
+func (v batchValidator) verifyBrokerBatches(records []byte) (validatedRecords, error) {
 	for rest, first := records, true; len(rest) > 0 || first; first = false {
 		b, more, err := recordbatch.First(rest)
 		if err == nil {
 			err = b.Verify()
 		}
 		if err != nil {
-			return validatedRecords{}, mapBatchError(f.name, err)
+			return validatedRecords{}, mapBatchError(v.name, err)
 		}
 		rest = more
 	}
@@ -90,43 +90,43 @@ func (f batchValidator) verifyBrokerBatches(records []byte) (validatedRecords, e
 
 // validateClientBatch checks the one batch that a client sent. The size limit applies both
 // before and after recompression.
-func (f batchValidator) validateClientBatch(records []byte, settings *config.Topic, rules *recordbatch.ValidationRules, s *appendBuffers) (validatedRecords, error) {
+func (v batchValidator) validateClientBatch(records []byte, settings *config.Topic, rules *recordbatch.ValidationRules, s *appendBuffers) (validatedRecords, error) {
 	if size, err := recordbatch.PeekSize(records); err == nil {
-		if err := f.checkBatchSize(size, settings); err != nil {
+		if err := v.checkBatchSize(size, settings); err != nil {
 			return validatedRecords{}, err
 		}
 	}
 	b, rest, err := recordbatch.First(records)
 	if err != nil {
-		return validatedRecords{}, mapBatchError(f.name, err)
+		return validatedRecords{}, mapBatchError(v.name, err)
 	}
 	if len(rest) > 0 {
-		return validatedRecords{}, fmt.Errorf("%s: %w: more than one batch for a partition", f.name, ErrInvalidRecord)
+		return validatedRecords{}, fmt.Errorf("%s: %w: more than one batch for a partition", v.name, ErrInvalidRecord)
 	}
 	found, err := validateBatch(b, rules)
 	if errors.Is(err, recordbatch.ErrBadCompression) {
-		return validatedRecords{}, wrapError(f.name, ErrBadCompression, err)
+		return validatedRecords{}, wrapError(v.name, ErrBadCompression, err)
 	}
 	if err != nil {
-		return validatedRecords{}, mapBatchError(f.name, err)
+		return validatedRecords{}, mapBatchError(v.name, err)
 	}
 	codec, level := targetCodec(settings, b.Compression())
 	// Apache Kafka renumbers records only when it changes their codec.
 	if codec == b.Compression() && found.Misnumbered {
-		return validatedRecords{}, fmt.Errorf("%s: %w: the offset deltas are not 0, 1, 2 and so on", f.name, ErrBadCompression)
+		return validatedRecords{}, fmt.Errorf("%s: %w: the offset deltas are not 0, 1, 2 and so on", v.name, ErrBadCompression)
 	}
 	if codec == b.Compression() && !found.Irregular {
 		return validatedRecords{records: records}, nil
 	}
 	if s.stored, err = b.AppendRecompressed(s.stored[:0], found, codec, level); err != nil {
-		return validatedRecords{}, mapBatchError(f.name, err)
+		return validatedRecords{}, mapBatchError(v.name, err)
 	}
-	return validatedRecords{records: s.stored, recompressed: int(b.RecordCount())}, f.checkBatchSize(len(s.stored), settings)
+	return validatedRecords{records: s.stored, recompressed: int(b.RecordCount())}, v.checkBatchSize(len(s.stored), settings)
 }
 
 // upconvertMessageSet converts a v0 or v1 message set to as many batches as max.message.bytes requires. With
 // compression.type=producer the batches keep the message set's codec.
-func (f batchValidator) upconvertMessageSet(set []byte, settings *config.Topic, rules *recordbatch.ValidationRules, s *appendBuffers) (validatedRecords, error) {
+func (v batchValidator) upconvertMessageSet(set []byte, settings *config.Topic, rules *recordbatch.ValidationRules, s *appendBuffers) (validatedRecords, error) {
 	var (
 		up  recordbatch.UpgradeResult
 		err error
@@ -134,10 +134,10 @@ func (f batchValidator) upconvertMessageSet(set []byte, settings *config.Topic, 
 	s.decoder.SetLimit(int(settings.MaxDecompressedBytes))
 	s.plain, up, err = s.decoder.AppendUpgraded(s.plain[:0], set, int(settings.MaxMessageBytes))
 	if err != nil {
-		return validatedRecords{}, mapBatchError(f.name, err)
+		return validatedRecords{}, mapBatchError(v.name, err)
 	}
 	if up.Messages == 0 {
-		return validatedRecords{}, fmt.Errorf("%s: %w: no message", f.name, ErrInvalidRecord)
+		return validatedRecords{}, fmt.Errorf("%s: %w: no message", v.name, ErrInvalidRecord)
 	}
 	out := validatedRecords{records: s.plain, upgraded: up.Messages}
 	codec, level := targetCodec(settings, up.Codec)
@@ -148,7 +148,7 @@ func (f batchValidator) upconvertMessageSet(set []byte, settings *config.Topic, 
 			_, err = validateBatch(b, rules)
 		}
 		if err != nil {
-			return validatedRecords{}, mapBatchError(f.name, err)
+			return validatedRecords{}, mapBatchError(v.name, err)
 		}
 		size := len(b)
 		if codec != recordbatch.None {
@@ -156,7 +156,7 @@ func (f batchValidator) upconvertMessageSet(set []byte, settings *config.Topic, 
 			s.stored = b.AppendCompressed(s.stored, codec, level)
 			size, out.records = len(s.stored)-at, s.stored
 		}
-		if err := f.checkBatchSize(size, settings); err != nil {
+		if err := v.checkBatchSize(size, settings); err != nil {
 			return validatedRecords{}, err
 		}
 	}
@@ -189,9 +189,9 @@ func targetCodec(settings *config.Topic, produced recordbatch.Codec) (recordbatc
 	return codec, codec.DefaultLevel()
 }
 
-func (f batchValidator) checkBatchSize(bytes int, settings *config.Topic) error {
+func (v batchValidator) checkBatchSize(bytes int, settings *config.Topic) error {
 	if bytes > int(settings.MaxMessageBytes) {
-		return fmt.Errorf("%s: %w: %d bytes, max.message.bytes %d", f.name, ErrMessageTooLarge, bytes, settings.MaxMessageBytes)
+		return fmt.Errorf("%s: %w: %d bytes, max.message.bytes %d", v.name, ErrMessageTooLarge, bytes, settings.MaxMessageBytes)
 	}
 	return nil
 }

@@ -217,10 +217,10 @@ func TestFollowerStartsBelowItsOwnLogStartAfterAnUncleanElection(t *testing.T) {
 }
 
 // compactedLeader elects m alone, with a copy of a compacted log.
-func (c *trio) compactedLeader(m *member, tombstonesBelow cluster.Offset, batches ...[]byte) {
-	require.NoError(c.t, m.AppendFetched(Fetched{LeaderEpoch: c.state.LeaderEpoch, Records: slices.Concat(batches...), TombstonesBelow: tombstonesBelow}))
-	c.elect(m.id, m.id)
-	c.tellAll()
+func (tr *trio) compactedLeader(m *member, tombstonesBelow cluster.Offset, batches ...[]byte) {
+	require.NoError(tr.t, m.AppendFetched(Fetched{LeaderEpoch: tr.state.LeaderEpoch, Records: slices.Concat(batches...), TombstonesBelow: tombstonesBelow}))
+	tr.elect(m.id, m.id)
+	tr.tellAll()
 }
 
 func TestFollowerThatMissedATombstoneCopiesTheLogOnce(t *testing.T) {

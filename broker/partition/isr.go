@@ -73,10 +73,10 @@ type leaderOffsets struct{ start, epochStart, highWatermark, end cluster.Offset 
 // isrEligibleFunc reports whether a broker may join an ISR under a broker epoch.
 type isrEligibleFunc func(cluster.BrokerID, cluster.BrokerEpoch) bool
 
-func (s *isrTracker) find(id cluster.BrokerID) *follower {
-	for i := range s.followers {
-		if s.followers[i].id == id {
-			return &s.followers[i]
+func (t *isrTracker) find(id cluster.BrokerID) *follower {
+	for i := range t.followers {
+		if t.followers[i].id == id {
+			return &t.followers[i]
 		}
 	}
 	return nil
@@ -84,10 +84,10 @@ func (s *isrTracker) find(id cluster.BrokerID) *follower {
 
 // advanceLeaderEpoch carries the state into a later leader epoch of the same leader. It forgets the
 // followers that stay outside the ISR, because they may have been removed and added again.
-func (s *isrTracker) advanceLeaderEpoch(epoch cluster.LeaderEpoch) {
-	s.leaderEpoch = epoch
-	for i := range s.followers {
-		if f := &s.followers[i]; !f.countsForHighWatermark() {
+func (t *isrTracker) advanceLeaderEpoch(epoch cluster.LeaderEpoch) {
+	t.leaderEpoch = epoch
+	for i := range t.followers {
+		if f := &t.followers[i]; !f.countsForHighWatermark() {
 			*f = follower{id: f.id, targetSetAt: f.targetSetAt}
 		}
 	}
@@ -95,18 +95,18 @@ func (s *isrTracker) advanceLeaderEpoch(epoch cluster.LeaderEpoch) {
 
 // applyLeadership takes the replicas and the ISR from the metadata image. It reports how the ISR
 // changed within one leader epoch.
-func (s *isrTracker) applyLeadership(l Leadership, now time.Time) (shrank, grew bool) {
-	if l.LeaderEpoch != s.leaderEpoch {
-		*s = isrTracker{leaderEpoch: l.LeaderEpoch}
+func (t *isrTracker) applyLeadership(l Leadership, now time.Time) (shrank, grew bool) {
+	if l.LeaderEpoch != t.leaderEpoch {
+		*t = isrTracker{leaderEpoch: l.LeaderEpoch}
 	}
-	settled := l.PartitionEpoch != s.partitionEpoch
+	settled := l.PartitionEpoch != t.partitionEpoch
 	var next []follower
 	for _, id := range l.Replicas {
 		if id == l.Leader {
 			continue
 		}
 		f, member := follower{id: id, targetSetAt: now}, slices.Contains(l.ISR, id)
-		switch old := s.find(id); {
+		switch old := t.find(id); {
 		case old == nil:
 		case old.inSync && !member:
 			shrank = true // only a new fetch brings the follower back into the ISR
@@ -117,17 +117,17 @@ func (s *isrTracker) applyLeadership(l Leadership, now time.Time) (shrank, grew 
 		f.inSync, f.proposed = member, f.proposed && !settled
 		next = append(next, f)
 	}
-	s.followers = next
-	s.partitionEpoch = l.PartitionEpoch
-	s.waiting = s.waiting && !settled
+	t.followers = next
+	t.partitionEpoch = l.PartitionEpoch
+	t.waiting = t.waiting && !settled
 	return shrank, grew
 }
 
 // replicatedOffset returns the offset, at most leaderEnd, that every follower in the ISR or proposed for it has reached. It
 // returns NoOffset if any of those followers has not fetched yet.
-func (s *isrTracker) replicatedOffset(leaderEnd cluster.Offset) cluster.Offset {
-	for i := range s.followers {
-		switch f := &s.followers[i]; {
+func (t *isrTracker) replicatedOffset(leaderEnd cluster.Offset) cluster.Offset {
+	for i := range t.followers {
+		switch f := &t.followers[i]; {
 		case !f.countsForHighWatermark():
 		case !f.hasFetched:
 			return cluster.NoOffset
@@ -139,10 +139,10 @@ func (s *isrTracker) replicatedOffset(leaderEnd cluster.Offset) cluster.Offset {
 }
 
 // laggingFollowers updates each follower's lag and returns those that must leave the ISR.
-func (s *isrTracker) laggingFollowers(log leaderOffsets, lagMax time.Duration, now time.Time) (late []cluster.BrokerID) {
-	for i := range s.followers {
-		f := &s.followers[i]
-		if s.idle { // no follower has lagged since, or a check would have been due
+func (t *isrTracker) laggingFollowers(log leaderOffsets, lagMax time.Duration, now time.Time) (late []cluster.BrokerID) {
+	for i := range t.followers {
+		f := &t.followers[i]
+		if t.idle { // no follower has lagged since, or a check would have been due
 			f.targetSetAt = now
 		}
 		if f.end != f.checkedEnd {
@@ -162,17 +162,17 @@ func (s *isrTracker) laggingFollowers(log leaderOffsets, lagMax time.Duration, n
 
 // scheduleCheck returns when a check can have a new outcome, unless a follower moves, the log or the role changes,
 // or a proposal fails. Each of those makes a check due by itself.
-func (s *isrTracker) scheduleCheck(log leaderOffsets, lagMax time.Duration) (next time.Time) {
-	s.idle = true
-	for i := range s.followers {
-		f := &s.followers[i]
+func (t *isrTracker) scheduleCheck(log leaderOffsets, lagMax time.Duration) (next time.Time) {
+	t.idle = true
+	for i := range t.followers {
+		f := &t.followers[i]
 		behind := f.countsForHighWatermark() && (!f.hasFetched || f.end < log.end)
-		s.idle = s.idle && !behind
+		t.idle = t.idle && !behind
 		if f.end < f.copyUntil {
 			next = due.Earliest(next, f.movedAt.Add(lagMax))
 		}
 		switch {
-		case s.waiting: // no other proposal can be sent
+		case t.waiting: // no other proposal can be sent
 		case f.proposed, !f.inSync && f.caughtUp(log): // held back by a back-off, or by the follower's registration
 			next = due.Poll
 		case behind:
@@ -195,11 +195,11 @@ func (f *follower) allowedLag(log leaderOffsets, lagMax time.Duration) time.Dura
 //
 // The time counted between two checks is capped. A long gap means that the leader's own process was paused, so fetches may be
 // waiting unread.
-func (s *isrTracker) addSilentFollowers(lagging []cluster.BrokerID, lagMax time.Duration, now time.Time) []cluster.BrokerID {
-	step := min(now.Sub(s.checkedAt), max(lagMax/4, FollowerReadEvery/4))
-	s.checkedAt = now
-	for i := range s.followers {
-		f := &s.followers[i]
+func (t *isrTracker) addSilentFollowers(lagging []cluster.BrokerID, lagMax time.Duration, now time.Time) []cluster.BrokerID {
+	step := min(now.Sub(t.checkedAt), max(lagMax/4, FollowerReadEvery/4))
+	t.checkedAt = now
+	for i := range t.followers {
+		f := &t.followers[i]
 		if f.silence += step; f.inSync && f.silence-2*FollowerReadEvery > lagMax && !slices.Contains(lagging, f.id) {
 			lagging = append(lagging, f.id)
 		}
@@ -215,15 +215,15 @@ func (f *follower) caughtUp(log leaderOffsets) bool {
 
 // propose returns the next ISR to send to the controller, or nil. From now on, the high watermark also waits for the
 // followers that the proposal adds.
-func (s *isrTracker) propose(isr, lagging []cluster.BrokerID, log leaderOffsets, eligible isrEligibleFunc, now time.Time) []cluster.BrokerID {
-	pause := now.Sub(s.failedAt)
-	if s.waiting || pause < isrProposalBackoff {
+func (t *isrTracker) propose(isr, lagging []cluster.BrokerID, log leaderOffsets, eligible isrEligibleFunc, now time.Time) []cluster.BrokerID {
+	pause := now.Sub(t.failedAt)
+	if t.waiting || pause < isrProposalBackoff {
 		return nil
 	}
-	doubt := slices.ContainsFunc(s.followers, func(f follower) bool { return f.proposed })
+	doubt := slices.ContainsFunc(t.followers, func(f follower) bool { return f.proposed })
 	var added []cluster.BrokerID
-	for i := range s.followers {
-		if f := &s.followers[i]; !doubt && pause >= isrExpandBackoff && !f.inSync && f.caughtUp(log) && eligible(f.id, f.epoch) {
+	for i := range t.followers {
+		if f := &t.followers[i]; !doubt && pause >= isrExpandBackoff && !f.inSync && f.caughtUp(log) && eligible(f.id, f.epoch) {
 			// Count the follower before the proposal leaves. The controller may add it to the ISR and elect it before this
 			// leader hears of that, so it must already hold every committed record (P8).
 			f.proposed = true
@@ -235,22 +235,22 @@ func (s *isrTracker) propose(isr, lagging []cluster.BrokerID, log leaderOffsets,
 	if !doubt && len(added)+len(lagging) == 0 {
 		return nil
 	}
-	s.waiting = true
+	t.waiting = true
 	return slices.DeleteFunc(slices.Concat(isr, added), func(id cluster.BrokerID) bool { return slices.Contains(lagging, id) })
 }
 
 // proposalFailed notes that the proposal under these epochs was refused or got no answer.
-func (s *isrTracker) proposalFailed(leader cluster.LeaderEpoch, partition cluster.PartitionEpoch, now time.Time) {
-	if leader == s.leaderEpoch && partition == s.partitionEpoch {
-		s.waiting, s.failedAt = false, now
+func (t *isrTracker) proposalFailed(leader cluster.LeaderEpoch, partition cluster.PartitionEpoch, now time.Time) {
+	if leader == t.leaderEpoch && partition == t.partitionEpoch {
+		t.waiting, t.failedAt = false, now
 	}
 }
 
 // followerBehindLogStart returns a follower that has not confirmed the log start offset and
 // either could be elected or is alive and fetching.
-func (s *isrTracker) followerBehindLogStart(start cluster.Offset, elr []cluster.BrokerID, eligible isrEligibleFunc) (cluster.BrokerID, bool) {
-	for i := range s.followers {
-		f := &s.followers[i]
+func (t *isrTracker) followerBehindLogStart(start cluster.Offset, elr []cluster.BrokerID, eligible isrEligibleFunc) (cluster.BrokerID, bool) {
+	for i := range t.followers {
+		f := &t.followers[i]
 		if f.start >= start {
 			continue
 		}

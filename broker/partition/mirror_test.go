@@ -40,10 +40,10 @@ func (f *fixture) leadMirror(epoch cluster.LeaderEpoch) *MirrorWriter {
 	return writerOf(f.t, f.p)
 }
 
-func (c *trio) leadMirror() *MirrorWriter {
-	c.state.Mirror = true
-	c.tellAll()
-	return writerOf(c.t, c.members[c.state.Leader].Partition)
+func (tr *trio) leadMirror() *MirrorWriter {
+	tr.state.Mirror = true
+	tr.tellAll()
+	return writerOf(tr.t, tr.members[tr.state.Leader].Partition)
 }
 
 func mustCopy(t *testing.T, w *MirrorWriter, batches ...[]byte) {

@@ -72,52 +72,52 @@ func (c *currentLog) RollIfDue(now time.Time) (bool, error) { return c.log.Load(
 func (c *currentLog) Close(clean bool) error { return c.log.Load().Close(clean) }
 
 // Read and the methods below use files concurrently with appends, so they block moves of the log.
-func (m *swappableLog) Read(from, bound cluster.Offset, maxBytes int, minOneBatch bool) (locallog.Slice, error) {
-	m.moving.RLock()
-	defer m.moving.RUnlock()
-	return m.log.Load().Read(from, bound, maxBytes, minOneBatch)
+func (s *swappableLog) Read(from, bound cluster.Offset, maxBytes int, minOneBatch bool) (locallog.Slice, error) {
+	s.moving.RLock()
+	defer s.moving.RUnlock()
+	return s.log.Load().Read(from, bound, maxBytes, minOneBatch)
 }
 
-func (m *swappableLog) CheckedAbortedTxns(from, to cluster.Offset) ([]producerstate.AbortedTxn, error) {
-	m.moving.RLock()
-	defer m.moving.RUnlock()
-	return m.log.Load().CheckedAbortedTxns(from, to)
+func (s *swappableLog) CheckedAbortedTxns(from, to cluster.Offset) ([]producerstate.AbortedTxn, error) {
+	s.moving.RLock()
+	defer s.moving.RUnlock()
+	return s.log.Load().CheckedAbortedTxns(from, to)
 }
 
-func (m *swappableLog) FindBatch(o cluster.Offset) (locallog.BatchInfo, error) {
-	m.moving.RLock()
-	defer m.moving.RUnlock()
-	return m.log.Load().FindBatch(o)
+func (s *swappableLog) FindBatch(o cluster.Offset) (locallog.BatchInfo, error) {
+	s.moving.RLock()
+	defer s.moving.RUnlock()
+	return s.log.Load().FindBatch(o)
 }
 
-func (m *swappableLog) Flush(ctx context.Context) error {
-	m.moving.RLock()
-	defer m.moving.RUnlock()
-	return m.log.Load().Flush(ctx)
+func (s *swappableLog) Flush(ctx context.Context) error {
+	s.moving.RLock()
+	defer s.moving.RUnlock()
+	return s.log.Load().Flush(ctx)
 }
 
-func (m *swappableLog) MaxTimestamp(bound cluster.Offset) (locallog.TimestampMatch, bool, error) {
-	m.moving.RLock()
-	defer m.moving.RUnlock()
-	return m.log.Load().MaxTimestamp(bound)
+func (s *swappableLog) MaxTimestamp(bound cluster.Offset) (locallog.TimestampMatch, bool, error) {
+	s.moving.RLock()
+	defer s.moving.RUnlock()
+	return s.log.Load().MaxTimestamp(bound)
 }
 
-func (m *swappableLog) OffsetForTimestamp(ts int64, from, bound cluster.Offset) (locallog.TimestampMatch, bool, error) {
-	m.moving.RLock()
-	defer m.moving.RUnlock()
-	return m.log.Load().OffsetForTimestampFrom(ts, from, bound)
+func (s *swappableLog) OffsetForTimestamp(ts int64, from, bound cluster.Offset) (locallog.TimestampMatch, bool, error) {
+	s.moving.RLock()
+	defer s.moving.RUnlock()
+	return s.log.Load().OffsetForTimestampFrom(ts, from, bound)
 }
 
-func (m *swappableLog) DeleteExpiredFiles(now time.Time) (time.Time, error) {
-	m.moving.RLock()
-	defer m.moving.RUnlock()
-	return m.log.Load().DeleteExpiredFiles(now)
+func (s *swappableLog) DeleteExpiredFiles(now time.Time) (time.Time, error) {
+	s.moving.RLock()
+	defer s.moving.RUnlock()
+	return s.log.Load().DeleteExpiredFiles(now)
 }
 
-func (m *swappableLog) Sealed(base cluster.Offset) (*locallog.SealedView, error) {
-	m.moving.RLock()
-	defer m.moving.RUnlock()
-	return m.log.Load().Sealed(base)
+func (s *swappableLog) Sealed(base cluster.Offset) (*locallog.SealedView, error) {
+	s.moving.RLock()
+	defer s.moving.RUnlock()
+	return s.log.Load().Sealed(base)
 }
 
 // RunCopyStep runs one step of a copy of the log, during which no file is renamed. It returns

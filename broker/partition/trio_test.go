@@ -84,34 +84,34 @@ func withTrio(t *testing.T, settings config.Topic, test func(t *testing.T, c *tr
 }
 
 // open starts a new incarnation of a member.
-func (c *trio) open(m *member, crash *disktest.Crash, saved Checkpoints) {
+func (tr *trio) open(m *member, crash *disktest.Crash, saved Checkpoints) {
 	if m.Partition != nil {
 		_ = m.Close(false)
 	}
 	m.crash, m.fs, m.saved, m.arrive = crash, disktest.NewFault(crash, nil), saved, nil
-	c.epochs.Lock()
+	tr.epochs.Lock()
 	m.epoch++
-	c.epochs.Unlock()
-	log, err := locallog.Open(locallog.Config{FS: m.fs, Dir: dir, Settings: LogSettings(c.settings), LogStart: saved.LogStart, RecoveryPoint: saved.RecoveryPoint, Logger: slog.New(&c.alarms)})
-	require.NoError(c.t, err)
+	tr.epochs.Unlock()
+	log, err := locallog.Open(locallog.Config{FS: m.fs, Dir: dir, Settings: LogSettings(tr.settings), LogStart: saved.LogStart, RecoveryPoint: saved.RecoveryPoint, Logger: slog.New(&tr.alarms)})
+	require.NoError(tr.t, err)
 	m.Partition = New(Config{
-		TopicPartition: testTP, Topic: "t", Self: m.id, Settings: c.settings, Log: log, HighWatermark: saved.HighWatermark,
-		Checkpoint: m, Lower: m.lower, ISR: c, Counters: &c.counters, Logger: slog.New(&c.alarms), DiskFull: func() bool { return m.full },
+		TopicPartition: testTP, Topic: "t", Self: m.id, Settings: tr.settings, Log: log, HighWatermark: saved.HighWatermark,
+		Checkpoint: m, Lower: m.lower, ISR: tr, Counters: &tr.counters, Logger: slog.New(&tr.alarms), DiskFull: func() bool { return m.full },
 		OnChange: func() { m.changed.Store(true) },
 		Broker: func(id cluster.BrokerID) (cluster.BrokerEpoch, bool) {
-			c.epochs.Lock()
-			defer c.epochs.Unlock()
-			return c.members[id].epoch, true
+			tr.epochs.Lock()
+			defer tr.epochs.Unlock()
+			return tr.members[id].epoch, true
 		},
 	})
 }
 
 // checkISR checks a member's ISR, and requires that only a check that was due makes a proposal.
-func (c *trio) checkISR(m *member) {
+func (tr *trio) checkISR(m *member) {
 	isDue := m.changed.Swap(false) || !m.nextCheck.IsZero() && !m.nextCheck.After(time.Now())
-	before := len(c.proposals)
+	before := len(tr.proposals)
 	m.nextCheck = m.CheckISR(time.Now(), testLag)
-	require.True(c.t, isDue || len(c.proposals) == before, "nothing would have made this check")
+	require.True(tr.t, isDue || len(tr.proposals) == before, "nothing would have made this check")
 }
 
 func (m *member) Persist(_ context.Context, _ cluster.TopicPartition, start cluster.Offset) error {
@@ -138,71 +138,71 @@ func (m *member) checkpoint() Checkpoints {
 	return m.saved
 }
 
-func (c *trio) Propose(p ISRProposal) { c.proposals = append(c.proposals, p) }
+func (tr *trio) Propose(p ISRProposal) { tr.proposals = append(tr.proposals, p) }
 
-func (c *trio) takeProposal() ISRProposal {
-	require.NotEmpty(c.t, c.proposals)
-	p := c.proposals[0]
-	c.proposals = c.proposals[1:]
+func (tr *trio) takeProposal() ISRProposal {
+	require.NotEmpty(tr.t, tr.proposals)
+	p := tr.proposals[0]
+	tr.proposals = tr.proposals[1:]
 	return p
 }
 
 // decide applies the controller's rules to a proposal.
-func (c *trio) decide(p ISRProposal) error {
-	if p.LeaderEpoch != c.state.LeaderEpoch || p.PartitionEpoch != c.state.PartitionEpoch {
+func (tr *trio) decide(p ISRProposal) error {
+	if p.LeaderEpoch != tr.state.LeaderEpoch || p.PartitionEpoch != tr.state.PartitionEpoch {
 		return errors.New("stale")
 	}
 	for i, id := range p.ISR {
-		if !slices.Contains(c.state.ISR, id) && p.Epochs[i] != c.members[id].epoch {
+		if !slices.Contains(tr.state.ISR, id) && p.Epochs[i] != tr.members[id].epoch {
 			return errors.New("ineligible")
 		}
 	}
-	c.setISR(p.ISR...)
+	tr.setISR(p.ISR...)
 	return nil
 }
 
-func (c *trio) setISR(isr ...cluster.BrokerID) {
-	if c.state.Bucket && !slices.Equal(isr, c.state.ISR) {
-		c.state.LeaderEpoch++
-		c.state.SameLeaderEpochs++
+func (tr *trio) setISR(isr ...cluster.BrokerID) {
+	if tr.state.Bucket && !slices.Equal(isr, tr.state.ISR) {
+		tr.state.LeaderEpoch++
+		tr.state.SameLeaderEpochs++
 	}
-	c.state.ISR = isr
-	c.state.PartitionEpoch++
+	tr.state.ISR = isr
+	tr.state.PartitionEpoch++
 }
 
-func (c *trio) elect(leader cluster.BrokerID, isr ...cluster.BrokerID) {
-	c.state.SameLeaderEpochs++
-	if !c.state.Bucket || leader != c.state.Leader {
-		c.state.SameLeaderEpochs = 0
+func (tr *trio) elect(leader cluster.BrokerID, isr ...cluster.BrokerID) {
+	tr.state.SameLeaderEpochs++
+	if !tr.state.Bucket || leader != tr.state.Leader {
+		tr.state.SameLeaderEpochs = 0
 	}
-	c.state.Leader = leader
-	c.state.LeaderEpoch, c.state.ISR = c.state.LeaderEpoch+1, isr
-	c.setISR(isr...)
+	tr.state.Leader = leader
+	tr.state.LeaderEpoch, tr.state.ISR = tr.state.LeaderEpoch+1, isr
+	tr.setISR(isr...)
 }
 
-func (c *trio) tell(m *member) { require.NoError(c.t, become(c.t.Context(), m.Partition, c.state)) }
+func (tr *trio) tell(m *member) { require.NoError(tr.t, become(tr.t.Context(), m.Partition, tr.state)) }
 
-func (c *trio) tellAll() {
-	for _, m := range c.members {
-		c.tell(m)
+func (tr *trio) tellAll() {
+	for _, m := range tr.members {
+		tr.tell(m)
 	}
 }
 
 // ask sends a member's next fetch and leaves the answer in arrive.
-func (c *trio) ask(m *member, maxBytes int) {
+func (tr *trio) ask(m *member, maxBytes int) {
 	m.arrive = nil
-	require.NoError(c.t, m.AwaitSynced(c.t.Context()))
+	require.NoError(tr.t, m.AwaitSynced(tr.t.Context()))
 	m.flushers.Wait() // for the log start offset
 	at, ok := m.FetchPosition()
 	if !ok {
 		return
 	}
-	require.False(c.t, at.Unsynced)
-	r, err := c.members[at.Leader].Read(ReadRequest{
+	require.False(tr.t, at.Unsynced)
+	r, err := tr.members[at.Leader].Read(ReadRequest{
 		Offset: at.Offset, MaxBytes: maxBytes, MinOneBatch: true, CurrentLeaderEpoch: at.LeaderEpoch, LastFetchedEpoch: at.LastEpoch,
 		Replica: m.id, ReplicaEpoch: m.epoch, ReplicaLogStart: at.LogStartOffset,
 	})
-	records := bytesOf(c.t, &r)
+	records := bytesOf(tr.t, &r)
 	m.arrive = func() error {
 		m.arrive = nil
 		switch {
@@ -218,40 +218,40 @@ func (c *trio) ask(m *member, maxBytes int) {
 }
 
 // fetch makes round trips.
-func (c *trio) fetch(rounds int, members ...*member) {
+func (tr *trio) fetch(rounds int, members ...*member) {
 	for range rounds {
 		for _, m := range members {
-			c.ask(m, 1<<20)
+			tr.ask(m, 1<<20)
 			if m.arrive != nil {
-				require.NoError(c.t, m.arrive())
+				require.NoError(tr.t, m.arrive())
 			}
 		}
 	}
 }
 
 // settle delivers everything until the replicas are in sync.
-func (c *trio) settle() {
+func (tr *trio) settle() {
 	for range 20 {
-		c.tellAll()
-		c.fetch(1, c.members[:]...)
+		tr.tellAll()
+		tr.fetch(1, tr.members[:]...)
 		time.Sleep(isrProposalBackoff)
-		c.members[c.state.Leader].CheckISR(time.Now(), testLag)
-		for len(c.proposals) > 0 {
-			p := c.takeProposal()
-			p.Done(c.decide(p))
+		tr.members[tr.state.Leader].CheckISR(time.Now(), testLag)
+		for len(tr.proposals) > 0 {
+			p := tr.takeProposal()
+			p.Done(tr.decide(p))
 		}
 	}
-	require.Len(c.t, c.state.ISR, 3)
+	require.Len(tr.t, tr.state.ISR, 3)
 }
 
 // batch makes a batch of a fixed size for its count, with content of its own.
-func (c *trio) batch(count int, options ...func(*recordbatch.Options)) recordbatch.Batch {
-	return (&fixture{now: time.Now().Add(-time.Duration(c.rng.IntN(1e8)) * time.Millisecond)}).batch(count, options...)
+func (tr *trio) batch(count int, options ...func(*recordbatch.Options)) recordbatch.Batch {
+	return (&fixture{now: time.Now().Add(-time.Duration(tr.rng.IntN(1e8)) * time.Millisecond)}).batch(count, options...)
 }
 
 // batchAt makes a batch of one record as a leader has stored it.
-func (c *trio) batchAt(offset cluster.Offset, epoch cluster.LeaderEpoch) []byte {
-	b := c.batch(1)
+func (tr *trio) batchAt(offset cluster.Offset, epoch cluster.LeaderEpoch) []byte {
+	b := tr.batch(1)
 	b.SetBaseOffset(offset)
 	b.SetPartitionLeaderEpoch(epoch)
 	return b
@@ -261,19 +261,19 @@ func (m *member) produce(b []byte) (AppendResult, *PendingAck, error) {
 	return m.Append(AppendRequest{Records: b, CurrentLeaderEpoch: cluster.NoLeaderEpoch, RequiredAcks: -1})
 }
 
-func (c *trio) write(m *member, count int) *PendingAck {
-	_, ack, err := m.produce(c.batch(count))
-	require.NoError(c.t, err)
+func (tr *trio) write(m *member, count int) *PendingAck {
+	_, ack, err := m.produce(tr.batch(count))
+	require.NoError(tr.t, err)
 	return ack
 }
 
 // content returns a member's batches from an offset on.
-func (c *trio) content(m *member, from cluster.Offset) (data []byte) {
+func (tr *trio) content(m *member, from cluster.Offset) (data []byte) {
 	for from < m.LogEndOffset() {
 		s, err := m.log.Read(from, m.LogEndOffset(), 1<<20, true)
-		require.NoError(c.t, err)
-		require.Positive(c.t, s.Bytes)
-		data, from = append(data, bytesOf(c.t, &ReadResult{Regions: s.Regions})...), s.NextOffset
+		require.NoError(tr.t, err)
+		require.Positive(tr.t, s.Bytes)
+		data, from = append(data, bytesOf(tr.t, &ReadResult{Regions: s.Regions})...), s.NextOffset
 	}
 	return data
 }

@@ -87,48 +87,48 @@ type acquisition struct {
 }
 
 // acquireBatch acquires the available offsets of one batch. It returns false if it hit a limit.
-func (t *acquisition) acquireBatch(first, end cluster.Offset) bool {
-	q := t.q
+func (a *acquisition) acquireBatch(first, end cluster.Offset) bool {
+	q := a.q
 	for i := q.findRun(first); i < len(q.runs) && q.runs[i].first < end; i++ {
 		r := &q.runs[i]
 		if !r.isAvailable() || !r.until.IsZero() {
 			continue
 		}
-		if t.responseHasRecords && (Delivery{Count: r.deliveries + 1}).MustBeSentAlone(q.Settings.DeliveryLimit) {
+		if a.responseHasRecords && (Delivery{Count: r.deliveries + 1}).MustBeSentAlone(q.Settings.DeliveryLimit) {
 			return false
 		}
-		t.hardLimit = min(t.hardLimit, q.deliverySizeMax(r))
-		if !t.acquireRange(max(first, r.first), min(end, r.end), r.deliveries+1) {
+		a.hardLimit = min(a.hardLimit, q.deliverySizeMax(r))
+		if !a.acquireRange(max(first, r.first), min(end, r.end), r.deliveries+1) {
 			return false
 		}
 	}
 	if first = max(first, q.end()); first >= end {
 		return true
 	}
-	if t.newRecordsMax <= 0 {
+	if a.newRecordsMax <= 0 {
 		return false
 	}
-	t.hardLimit = min(t.hardLimit, t.taken+t.newRecordsMax+excessRecordLocksMax)
-	if t.exact {
-		t.hardLimit = min(t.hardLimit, t.taken+t.newRecordsMax)
+	a.hardLimit = min(a.hardLimit, a.taken+a.newRecordsMax+excessRecordLocksMax)
+	if a.exact {
+		a.hardLimit = min(a.hardLimit, a.taken+a.newRecordsMax)
 	}
-	t.newRecordsMax -= int64(end - first)
-	return t.acquireRange(first, end, 1)
+	a.newRecordsMax -= int64(end - first)
+	return a.acquireRange(first, end, 1)
 }
 
 // acquireRange acquires a range of offsets, and returns false if only a part fits the limits.
-func (t *acquisition) acquireRange(first, end cluster.Offset, deliveryCount int16) bool {
-	n := min(int64(end-first), t.hardLimit-t.taken)
+func (a *acquisition) acquireRange(first, end cluster.Offset, deliveryCount int16) bool {
+	n := min(int64(end-first), a.hardLimit-a.taken)
 	if n <= 0 {
 		return false
 	}
 	to := first + cluster.Offset(n)
-	t.taken += n
-	t.q.extendRunsTo(to)
-	if last := len(t.deliveries) - 1; last >= 0 && t.deliveries[last].End == first && t.deliveries[last].Count == deliveryCount {
-		t.deliveries[last].End = to
+	a.taken += n
+	a.q.extendRunsTo(to)
+	if last := len(a.deliveries) - 1; last >= 0 && a.deliveries[last].End == first && a.deliveries[last].Count == deliveryCount {
+		a.deliveries[last].End = to
 	} else {
-		t.deliveries = append(t.deliveries, Delivery{OffsetRange{first, to}, deliveryCount})
+		a.deliveries = append(a.deliveries, Delivery{OffsetRange{first, to}, deliveryCount})
 	}
 	return to == end
 }

@@ -38,55 +38,55 @@ const (
 // errBatchRefused means that the dead-letter topic rejected a batch's content, so retrying the same batch cannot help.
 var errBatchRefused = errors.New("the topic refuses the dead letters")
 
-// startDeadLetterWriter starts to write dead letters if some are due, with o.mu held.
-func (o *leaderQueue) startDeadLetterWriter() {
-	if !o.writingDeadLetters && len(o.pendingDeadLetters) > 0 {
-		o.writingDeadLetters = o.q.spawn(o.writeDeadLetters)
+// startDeadLetterWriter starts to write dead letters if some are due, with q.mu held.
+func (q *leaderQueue) startDeadLetterWriter() {
+	if !q.writingDeadLetters && len(q.pendingDeadLetters) > 0 {
+		q.writingDeadLetters = q.q.spawn(q.writeDeadLetters)
 	}
 }
 
 // writeDeadLetters copies records to the dead-letter topic once their rejected or exhausted state has been saved (V5).
-func (o *leaderQueue) writeDeadLetters() {
+func (q *leaderQueue) writeDeadLetters() {
 	for failures := 0; ; {
-		img, changed := o.q.image()
-		o.mu.Lock()
-		state, runs := o.state, o.state.PendingDeadLetters(o.pendingDeadLetters)
-		if len(runs) == 0 || o.ctx.Err() != nil {
-			o.writingDeadLetters, o.deadLetterErr = false, nil
-			o.mu.Unlock()
+		img, changed := q.q.image()
+		q.mu.Lock()
+		state, runs := q.state, q.state.PendingDeadLetters(q.pendingDeadLetters)
+		if len(runs) == 0 || q.ctx.Err() != nil {
+			q.writingDeadLetters, q.deadLetterErr = false, nil
+			q.mu.Unlock()
 			return
 		}
-		o.mu.Unlock()
-		settings := o.q.Settings(o.key.Group)
+		q.mu.Unlock()
+		settings := q.q.Settings(q.key.Group)
 		var l deadLetterBatch
 		var err error
 		if settings.DeadLetterTopic != "" {
-			l, err = o.writeDeadLetterBatch(img, settings, runs)
+			l, err = q.writeDeadLetterBatch(img, settings, runs)
 		} else {
-			l, err = o.separateDroppedFromGaps(runs)
+			l, err = q.separateDroppedFromGaps(runs)
 		}
-		o.mu.Lock()
-		if state == o.state {
-			o.deadLetterErr = err
+		q.mu.Lock()
+		if state == q.state {
+			q.deadLetterErr = err
 			for _, s := range l.gaps {
 				state.FinishPending(s.First, s.End)
 			}
 			for _, s := range l.covered {
 				state.FinishDeadLetters(s.First, s.End, settings.DeadLetterTopic != "")
 			}
-			o.notifyAndScheduleSave()
+			q.notifyAndScheduleSave()
 		}
-		o.mu.Unlock()
+		q.mu.Unlock()
 		if err == nil {
 			failures = 0
 			continue
 		}
 		wait := backoff.Pause(failures, deadLetterBackoffMin, deadLetterBackoffMax)
 		if failures++; wait == deadLetterBackoffMax && failures%60 == 10 {
-			o.q.cfg.Logger.Warn("a share group's dead letters cannot be written; they wait until that works",
-				"group", o.key.Group, "topic", settings.DeadLetterTopic, "reason", err)
+			q.q.cfg.Logger.Warn("a share group's dead letters cannot be written; they wait until that works",
+				"group", q.key.Group, "topic", settings.DeadLetterTopic, "reason", err)
 		}
-		pause(o.ctx, changed, wait)
+		pause(q.ctx, changed, wait)
 	}
 }
 
@@ -127,23 +127,23 @@ func (q *Queues) createDeadLetterTopic(ctx context.Context, name string) error {
 
 // writeDeadLetterBatch appends one batch of dead letters. If the topic rejects the batch, it retries with half as many. If a
 // single dead letter is rejected, it retries without the original key and value. On error the result is empty.
-func (o *leaderQueue) writeDeadLetterBatch(img *image.Image, s group.ShareSettings, runs []group.Run) (deadLetterBatch, error) {
-	ctx, cancel := context.WithTimeout(o.ctx, remoteReadTimeout)
+func (q *leaderQueue) writeDeadLetterBatch(img *image.Image, s group.ShareSettings, runs []group.Run) (deadLetterBatch, error) {
+	ctx, cancel := context.WithTimeout(q.ctx, remoteReadTimeout)
 	defer cancel()
-	target, err := o.q.deadLetterTopic(ctx, img, s)
+	target, err := q.q.deadLetterTopic(ctx, img, s)
 	if err != nil {
 		return deadLetterBatch{}, err
 	}
-	topic, ok := img.TopicByID(o.key.Topic)
+	topic, ok := img.TopicByID(q.key.Topic)
 	if !ok {
 		return deadLetterBatch{}, partition.ErrNotLeader
 	}
-	limits := o.q.cfg.TopicSettings(img, target)
-	to := cluster.TopicPartition{Topic: target.ID, Partition: o.key.Partition % int32(len(target.Partitions))}
+	limits := q.q.cfg.TopicSettings(img, target)
+	to := cluster.TopicPartition{Topic: target.ID, Partition: q.key.Partition % int32(len(target.Partitions))}
 	for countMax, copies := math.MaxInt, s.DeadLetterCopy; ; {
 		l := deadLetterBatch{
-			o: o, topic: topic.Name, copies: copies, needsKeys: limits.CleanupPolicy.Compact(), batch: recordbatch.NewBuilder(recordbatch.Options{}),
-			reads:    s.DeadLetterCopy || o.topicIsCompacted(),
+			o: q, topic: topic.Name, copies: copies, needsKeys: limits.CleanupPolicy.Compact(), batch: recordbatch.NewBuilder(recordbatch.Options{}),
+			reads:    s.DeadLetterCopy || q.topicIsCompacted(),
 			countMax: countMax, bytesMax: int(min(int64(limits.MaxMessageBytes), int64(limits.SegmentBytes), deadLetterBytesMax)),
 		}
 		err := l.fill(ctx, runs)
@@ -154,7 +154,7 @@ func (o *leaderQueue) writeDeadLetterBatch(img *image.Image, s group.ShareSettin
 		if count == 0 {
 			return l, nil
 		}
-		switch err := o.q.callLeader(to, call{kind: kindAppend, key: queueKeyOf("", to), bytes: l.batch.Build()}).Wait(o.ctx); {
+		switch err := q.q.callLeader(to, call{kind: kindAppend, key: queueKeyOf("", to), bytes: l.batch.Build()}).Wait(q.ctx); {
 		case err == nil:
 			return l, nil
 		case errors.Is(err, errBatchRefused) && count > 1:
@@ -169,18 +169,18 @@ func (o *leaderQueue) writeDeadLetterBatch(img *image.Image, s group.ShareSettin
 }
 
 // separateDroppedFromGaps separates dropped records from compaction gaps, for a group without a dead-letter topic.
-func (o *leaderQueue) separateDroppedFromGaps(runs []group.Run) (deadLetterBatch, error) {
-	ctx, cancel := context.WithTimeout(o.ctx, remoteReadTimeout)
+func (q *leaderQueue) separateDroppedFromGaps(runs []group.Run) (deadLetterBatch, error) {
+	ctx, cancel := context.WithTimeout(q.ctx, remoteReadTimeout)
 	defer cancel()
-	l := deadLetterBatch{o: o, reads: o.topicIsCompacted()}
+	l := deadLetterBatch{o: q, reads: q.topicIsCompacted()}
 	err := l.fill(ctx, runs)
 	return l, err
 }
 
-func (o *leaderQueue) topicIsCompacted() bool {
-	img := o.q.cfg.Watch.Image()
-	topic, ok := img.TopicByID(o.key.Topic)
-	return ok && o.q.cfg.TopicSettings(img, topic).CleanupPolicy.Compact()
+func (q *leaderQueue) topicIsCompacted() bool {
+	img := q.q.cfg.Watch.Image()
+	topic, ok := img.TopicByID(q.key.Topic)
+	return ok && q.q.cfg.TopicSettings(img, topic).CleanupPolicy.Compact()
 }
 
 // deadLetterBatch builds one batch of dead letters.

@@ -84,12 +84,12 @@ func isAborted(txns []producerstate.AbortedTxn, header recordbatch.Batch) bool {
 	})
 }
 
-func (p *indexedRead) release() { p.read.Release() }
+func (ir *indexedRead) release() { ir.read.Release() }
 
 // subregions yields the parts of the file regions that hold a byte range. It does not raise their reference counts.
-func (p *indexedRead) subregions(at, bytes int64) iter.Seq[disk.Region] {
+func (ir *indexedRead) subregions(at, bytes int64) iter.Seq[disk.Region] {
 	return func(yield func(disk.Region) bool) {
-		for _, r := range p.read.Regions {
+		for _, r := range ir.read.Regions {
 			if at >= r.Bytes {
 				at -= r.Bytes
 				continue
@@ -102,8 +102,8 @@ func (p *indexedRead) subregions(at, bytes int64) iter.Seq[disk.Region] {
 	}
 }
 
-func (p *indexedRead) readAt(dst []byte, at int64) error {
-	for r := range p.subregions(at, int64(len(dst))) {
+func (ir *indexedRead) readAt(dst []byte, at int64) error {
+	for r := range ir.subregions(at, int64(len(dst))) {
 		if n, err := r.ReadAt(dst[:r.Bytes], 0); int64(n) < r.Bytes {
 			return fmt.Errorf("%w: %w", partition.ErrStorage, err)
 		}
@@ -116,15 +116,15 @@ func (p *indexedRead) readAt(dst []byte, at int64) error {
 }
 
 // batchesFrom returns the batches that end after an offset.
-func (p *indexedRead) batchesFrom(o cluster.Offset) []batchPosition {
-	return p.batches[sort.Search(len(p.batches), func(i int) bool { return p.batches[i].End > o }):]
+func (ir *indexedRead) batchesFrom(o cluster.Offset) []batchPosition {
+	return ir.batches[sort.Search(len(ir.batches), func(i int) bool { return ir.batches[i].End > o }):]
 }
 
 // candidates returns the batches, starting at offset from, that fit within a fetch's limits.
-func (p *indexedRead) candidates(from cluster.Offset, want FetchLimits) queue.Candidates {
-	o := queue.Candidates{OffsetRange: queue.OffsetRange{First: from, End: p.End}, MaxRecords: want.Records, Exact: want.Exact, ResponseHasRecords: want.responseHasRecords}
+func (ir *indexedRead) candidates(from cluster.Offset, want FetchLimits) queue.Candidates {
+	o := queue.Candidates{OffsetRange: queue.OffsetRange{First: from, End: ir.End}, MaxRecords: want.Records, Exact: want.Exact, ResponseHasRecords: want.responseHasRecords}
 	records, bytes := want.Records, int64(want.Bytes)
-	for i, b := range p.batchesFrom(from) {
+	for i, b := range ir.batchesFrom(from) {
 		if bytes -= b.bytes; records <= 0 || bytes < 0 && (i > 0 || !want.MinOneBatch) {
 			o.End = max(b.First, from)
 			break
@@ -136,17 +136,17 @@ func (p *indexedRead) candidates(from cluster.Offset, want FetchLimits) queue.Ca
 }
 
 // recordsFor returns the batches that hold the deliveries, with new references to their file regions.
-func (p *indexedRead) recordsFor(deliveries []queue.Delivery) (got Records) {
-	got.Deliveries, got.Tier = deliveries, p.read.Tier
+func (ir *indexedRead) recordsFor(deliveries []queue.Delivery) (got Records) {
+	got.Deliveries, got.Tier = deliveries, ir.read.Tier
 	var at, bytes int64
 	flush := func() {
-		for r := range p.subregions(at, bytes) {
+		for r := range ir.subregions(at, bytes) {
 			if r.Bytes > 0 && r.Handle.Acquire() {
 				got.Regions, got.Bytes = append(got.Regions, r), got.Bytes+int(r.Bytes)
 			}
 		}
 	}
-	for _, b := range p.batchesFrom(deliveries[0].First) {
+	for _, b := range ir.batchesFrom(deliveries[0].First) {
 		for len(deliveries) > 0 && deliveries[0].End <= b.First {
 			deliveries = deliveries[1:]
 		}

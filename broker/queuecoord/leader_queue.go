@@ -104,144 +104,144 @@ func (q *Queues) startLeaderQueue(key group.QueueKey) (*leaderQueue, error) {
 	return o, nil
 }
 
-// serve carries out a call, with o.mu held.
-func (o *leaderQueue) serve(from *caller, c call, answer func(reply)) {
+// serve carries out a call, with q.mu held.
+func (q *leaderQueue) serve(from *caller, c call, answer func(reply)) {
 	switch {
-	case o.ctx.Err() != nil || from.ctx.Err() != nil:
-		answer(reply{err: o.stopCause()})
+	case q.ctx.Err() != nil || from.ctx.Err() != nil:
+		answer(reply{err: q.stopCause()})
 		return
 	case c.kind == kindWatch:
-		o.watchers[watcherKey{from, c.number}] = answer
-		answer(reply{next: o.next, sequence: o.sequence})
+		q.watchers[watcherKey{from, c.number}] = answer
+		answer(reply{next: q.next, sequence: q.sequence})
 		return
 	case c.kind == kindUnwatch:
-		o.unwatch(func(w watcherKey) bool { return w == watcherKey{from, c.number} })
+		q.unwatch(func(w watcherKey) bool { return w == watcherKey{from, c.number} })
 		return
 	case c.kind == kindCheck, c.kind == kindRefresh:
-		o.checks = append(o.checks, answer)
-		chans.Signal(o.work)
+		q.checks = append(q.checks, answer)
+		chans.Signal(q.work)
 		return
-	case c.kind == kindAcquire && (!o.loaded || o.coordinatorErr != nil):
-		answer(reply{next: o.next, sequence: o.sequence})
+	case c.kind == kindAcquire && (!q.loaded || q.coordinatorErr != nil):
+		answer(reply{next: q.next, sequence: q.sequence})
 		return
-	case !o.loaded:
-		o.parked = append(o.parked, func() { o.serve(from, c, answer) })
+	case !q.loaded:
+		q.parked = append(q.parked, func() { q.serve(from, c, answer) })
 		return
 	}
 	now, holder := time.Now(), queue.LockHolder{Member: c.member, CallerID: from.via}
 	var r reply
 	switch {
 	case c.kind == kindLeave:
-		o.state.ReleaseHeldBy(holder, now)
+		q.state.ReleaseHeldBy(holder, now)
 	case c.kind == kindAcknowledge:
-		r.err = o.state.Acknowledge(c.member, c.acks, now)
-	case c.epoch < o.matchesLogSince || !o.q.cfg.Leads(partitionOf(o.key)):
+		r.err = q.state.Acknowledge(c.member, c.acks, now)
+	case c.epoch < q.matchesLogSince || !q.q.cfg.Leads(partitionOf(q.key)):
 		r.err = partition.ErrNotLeader
 	default:
-		o.state.Trim(o.replica.LogStartOffset())
-		r.deliveries = o.state.Acquire(holder, c.offer, now)
+		q.state.Trim(q.replica.LogStartOffset())
+		r.deliveries = q.state.Acquire(holder, c.offer, now)
 	}
-	o.notifyAndScheduleSave()
-	if c.kind != kindAcquire && r.err == nil && o.state.Version() > o.savedVersion && !planted.On(planted.AcceptBeforeSave) {
-		o.awaitingSave = append(o.awaitingSave, replyAwaitingSave{o.state.Version(), answer})
+	q.notifyAndScheduleSave()
+	if c.kind != kindAcquire && r.err == nil && q.state.Version() > q.savedVersion && !planted.On(planted.AcceptBeforeSave) {
+		q.awaitingSave = append(q.awaitingSave, replyAwaitingSave{q.state.Version(), answer})
 		return
 	}
-	r.next, r.sequence = o.next, o.sequence
+	r.next, r.sequence = q.next, q.sequence
 	answer(r)
 }
 
 // stopCause returns the error for calls that reach a stopped leaderQueue.
-func (o *leaderQueue) stopCause() error {
-	if err := context.Cause(o.ctx); err != nil && !errors.Is(err, context.Canceled) {
+func (q *leaderQueue) stopCause() error {
+	if err := context.Cause(q.ctx); err != nil && !errors.Is(err, context.Canceled) {
 		return err
 	}
 	return partition.ErrNotLeader
 }
 
-// notifyAndScheduleSave notifies watchers, schedules a save and resets the timer, as needed. The caller holds o.mu.
-func (o *leaderQueue) notifyAndScheduleSave() {
+// notifyAndScheduleSave notifies watchers, schedules a save and resets the timer, as needed. The caller holds q.mu.
+func (q *leaderQueue) notifyAndScheduleSave() {
 	next := cluster.NoOffset
-	if o.loaded && o.coordinatorErr == nil {
-		next = o.state.NextDeliverable()
+	if q.loaded && q.coordinatorErr == nil {
+		next = q.state.NextDeliverable()
 	}
-	if next != o.next {
-		o.next, o.sequence = next, o.sequence+1
-		for _, tell := range o.watchers {
-			tell(reply{next: next, sequence: o.sequence})
+	if next != q.next {
+		q.next, q.sequence = next, q.sequence+1
+		for _, tell := range q.watchers {
+			tell(reply{next: next, sequence: q.sequence})
 		}
 	}
-	if o.state == nil {
+	if q.state == nil {
 		return
 	}
-	if o.state.Version() > o.savedVersion || len(o.watchers) == 0 {
-		chans.Signal(o.work)
+	if q.state.Version() > q.savedVersion || len(q.watchers) == 0 {
+		chans.Signal(q.work)
 	}
-	if due := o.state.Deadline(); !due.IsZero() && (o.due.IsZero() || due.Before(o.due)) {
-		o.due = due
-		if o.timer == nil {
-			o.timer = time.AfterFunc(time.Until(due), o.tick)
+	if due := q.state.Deadline(); !due.IsZero() && (q.due.IsZero() || due.Before(q.due)) {
+		q.due = due
+		if q.timer == nil {
+			q.timer = time.AfterFunc(time.Until(due), q.tick)
 		} else {
-			o.timer.Reset(time.Until(due))
+			q.timer.Reset(time.Until(due))
 		}
 	}
 }
 
-func (o *leaderQueue) tick() {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.due = time.Time{}
-	if o.ctx.Err() == nil {
-		o.state.Tick(time.Now())
-		o.notifyAndScheduleSave()
+func (q *leaderQueue) tick() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.due = time.Time{}
+	if q.ctx.Err() == nil {
+		q.state.Tick(time.Now())
+		q.notifyAndScheduleSave()
 	}
 }
 
-// unwatch ends the watches that match, with o.mu held.
-func (o *leaderQueue) unwatch(match func(watcherKey) bool) {
-	maps.DeleteFunc(o.watchers, func(w watcherKey, tell func(reply)) bool {
+// unwatch ends the watches that match, with q.mu held.
+func (q *leaderQueue) unwatch(match func(watcherKey) bool) {
+	maps.DeleteFunc(q.watchers, func(w watcherKey, tell func(reply)) bool {
 		if match(w) {
-			tell(reply{err: o.stopCause()})
+			tell(reply{err: q.stopCause()})
 		}
 		return match(w)
 	})
-	chans.Signal(o.work)
+	chans.Signal(q.work)
 }
 
 // dropCaller cancels a caller's watches and releases the records that its sessions have locked.
-func (o *leaderQueue) dropCaller(from *caller) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.unwatch(func(w watcherKey) bool { return w.from == from })
-	if o.state != nil {
-		o.state.ReleaseHeldBy(queue.LockHolder{CallerID: from.via}, time.Now())
-		o.notifyAndScheduleSave()
+func (q *leaderQueue) dropCaller(from *caller) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.unwatch(func(w watcherKey) bool { return w.from == from })
+	if q.state != nil {
+		q.state.ReleaseHeldBy(queue.LockHolder{CallerID: from.via}, time.Now())
+		q.notifyAndScheduleSave()
 	}
 }
 
 // applyImage applies new metadata. A new leader epoch forces a reload even if the leader is the same.
-func (o *leaderQueue) applyImage(img *image.Image) {
-	leader, epoch := leaderOf(img, partitionOf(o.key))
-	if leader != o.q.cfg.Self {
-		o.stop(partition.ErrNotLeader)
+func (q *leaderQueue) applyImage(img *image.Image) {
+	leader, epoch := leaderOf(img, partitionOf(q.key))
+	if leader != q.q.cfg.Self {
+		q.stop(partition.ErrNotLeader)
 		return
 	}
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if o.state == nil {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.state == nil {
 		return
 	}
-	o.state.Settings, o.state.Compacted = o.q.Settings(o.key.Group), o.topicIsCompacted()
-	if epoch > o.header.LeaderEpoch {
-		o.loaded = false
-		chans.Signal(o.work)
+	q.state.Settings, q.state.Compacted = q.q.Settings(q.key.Group), q.topicIsCompacted()
+	if epoch > q.header.LeaderEpoch {
+		q.loaded = false
+		chans.Signal(q.work)
 	}
-	o.notifyAndScheduleSave()
+	q.notifyAndScheduleSave()
 }
 
-// answerCallsAwaitingSave answers the calls that waited for a version up to o.savedVersion, with o.mu held.
-func (o *leaderQueue) answerCallsAwaitingSave(err error) {
-	o.awaitingSave = slices.DeleteFunc(o.awaitingSave, func(u replyAwaitingSave) bool {
-		if err == nil && u.version > o.savedVersion {
+// answerCallsAwaitingSave answers the calls that waited for a version up to q.savedVersion, with q.mu held.
+func (q *leaderQueue) answerCallsAwaitingSave(err error) {
+	q.awaitingSave = slices.DeleteFunc(q.awaitingSave, func(u replyAwaitingSave) bool {
+		if err == nil && u.version > q.savedVersion {
 			return false
 		}
 		u.answer(reply{err: err})
@@ -250,50 +250,50 @@ func (o *leaderQueue) answerCallsAwaitingSave(err error) {
 }
 
 // removeIfDone removes the leaderQueue if it has failed or nothing needs it. It reports whether it did.
-func (o *leaderQueue) removeIfDone() bool {
-	o.q.mu.Lock()
-	defer o.q.mu.Unlock()
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if o.ctx.Err() == nil && o.inUse() {
+func (q *leaderQueue) removeIfDone() bool {
+	q.q.mu.Lock()
+	defer q.q.mu.Unlock()
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.ctx.Err() == nil && q.inUse() {
 		return false
 	}
-	o.stop(partition.ErrNotLeader)
-	delete(o.q.leaderQueues, o.key)
-	o.q.removedCounts.Add(o.counts())
-	if o.timer != nil {
-		o.timer.Stop()
+	q.stop(partition.ErrNotLeader)
+	delete(q.q.leaderQueues, q.key)
+	q.q.removedCounts.Add(q.counts())
+	if q.timer != nil {
+		q.timer.Stop()
 	}
-	o.unwatch(func(watcherKey) bool { return true })
-	o.answerCallsAwaitingSave(o.stopCause())
-	o.resumeCalls(len(o.checks), o.stopCause())
+	q.unwatch(func(watcherKey) bool { return true })
+	q.answerCallsAwaitingSave(q.stopCause())
+	q.resumeCalls(len(q.checks), q.stopCause())
 	return true
 }
 
-// inUse reports whether the queue has watchers, waiting calls or unfinished work. The caller holds o.mu.
-func (o *leaderQueue) inUse() bool {
-	return len(o.watchers)+len(o.parked)+len(o.checks) > 0 ||
-		o.state != nil && (o.state.Version() > o.savedVersion || o.state.HasPendingDeadLetters() || !o.state.Deadline().IsZero())
+// inUse reports whether the queue has watchers, waiting calls or unfinished work. The caller holds q.mu.
+func (q *leaderQueue) inUse() bool {
+	return len(q.watchers)+len(q.parked)+len(q.checks) > 0 ||
+		q.state != nil && (q.state.Version() > q.savedVersion || q.state.HasPendingDeadLetters() || !q.state.Deadline().IsZero())
 }
 
 // resumeCalls answers the given number of state epoch checks, and serves the calls that waited for a
-// load. The caller holds o.mu.
-func (o *leaderQueue) resumeCalls(epochChecks int, err error) {
-	for _, answer := range o.checks[:epochChecks] {
+// load. The caller holds q.mu.
+func (q *leaderQueue) resumeCalls(epochChecks int, err error) {
+	for _, answer := range q.checks[:epochChecks] {
 		answer(reply{err: err})
 	}
-	parked := o.parked
-	o.checks, o.parked = slices.Delete(o.checks, 0, epochChecks), nil
+	parked := q.parked
+	q.checks, q.parked = slices.Delete(q.checks, 0, epochChecks), nil
 	for _, serve := range parked {
 		serve()
 	}
 }
 
-// counts returns the queue's record counts across reloads. The caller holds o.mu.
-func (o *leaderQueue) counts() queue.RecordCounts {
-	counts := o.earlierCounts
-	if o.state != nil {
-		counts.Add(o.state.Counts)
+// counts returns the queue's record counts across reloads. The caller holds q.mu.
+func (q *leaderQueue) counts() queue.RecordCounts {
+	counts := q.earlierCounts
+	if q.state != nil {
+		counts.Add(q.state.Counts)
 	}
 	return counts
 }

@@ -80,50 +80,50 @@ func (q *Queues) openReader(key group.QueueKey) (*partitionReader, error) {
 }
 
 // close drops one reference to the reader, and stops the reader when no references remain.
-func (t *partitionReader) close() {
-	t.q.mu.Lock()
-	t.slotCount--
-	last := t.slotCount == 0
-	if last && t.q.readers[t.key] == t {
-		delete(t.q.readers, t.key)
+func (pr *partitionReader) close() {
+	pr.q.mu.Lock()
+	pr.slotCount--
+	last := pr.slotCount == 0
+	if last && pr.q.readers[pr.key] == pr {
+		delete(pr.q.readers, pr.key)
 	}
-	t.q.mu.Unlock()
+	pr.q.mu.Unlock()
 	if last {
-		t.applyReply(reply{err: partition.ErrNotLeader})
-		t.replica.RemoveWaiter(&t.waiter)
-		t.q.sendCall(t.leader, call{kind: kindUnwatch, key: t.key, number: t.id}, nil)
+		pr.applyReply(reply{err: partition.ErrNotLeader})
+		pr.replica.RemoveWaiter(&pr.waiter)
+		pr.q.sendCall(pr.leader, call{kind: kindUnwatch, key: pr.key, number: pr.id}, nil)
 	}
 }
 
-func (t *partitionReader) terminalErr() error {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.err
+func (pr *partitionReader) terminalErr() error {
+	pr.mu.Lock()
+	defer pr.mu.Unlock()
+	return pr.err
 }
 
-// update runs change under t.mu, and wakes the fetches that can then proceed.
-func (t *partitionReader) update(change func()) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
+// update runs change under pr.mu, and wakes the fetches that can then proceed.
+func (pr *partitionReader) update(change func()) {
+	pr.mu.Lock()
+	defer pr.mu.Unlock()
 	change()
 	switch {
-	case t.err != nil:
-		t.setRemoteRead(nil)
-		for _, f := range t.waitingFetches {
+	case pr.err != nil:
+		pr.setRemoteRead(nil)
+		for _, f := range pr.waitingFetches {
 			chans.Signal(f.wake)
 		}
-	case len(t.waitingFetches) > 0 && t.ready():
-		for f := range t.eligibleFetches {
+	case len(pr.waitingFetches) > 0 && pr.ready():
+		for f := range pr.eligibleFetches {
 			chans.Signal(f.wake)
 		}
 	}
 }
 
 // eligibleFetches yields the waiting fetches that may read: the oldest, and any whose MinBytes is lower than that of all older
-// fetches, since it could otherwise starve. The caller holds t.mu.
-func (t *partitionReader) eligibleFetches(yield func(*Fetch) bool) {
+// fetches, since it could otherwise starve. The caller holds pr.mu.
+func (pr *partitionReader) eligibleFetches(yield func(*Fetch) bool) {
 	least := math.MaxInt
-	for _, f := range t.waitingFetches {
+	for _, f := range pr.waitingFetches {
 		if f.MinBytes >= least {
 			continue
 		}
@@ -133,8 +133,8 @@ func (t *partitionReader) eligibleFetches(yield func(*Fetch) bool) {
 	}
 }
 
-func (t *partitionReader) mayRead(f *Fetch) bool {
-	for reader := range t.eligibleFetches {
+func (pr *partitionReader) mayRead(f *Fetch) bool {
+	for reader := range pr.eligibleFetches {
 		if reader == f {
 			return true
 		}
@@ -142,52 +142,52 @@ func (t *partitionReader) mayRead(f *Fetch) bool {
 	return false
 }
 
-// ready reports whether the reader is not paused and the next deliverable offset is readable. The caller holds t.mu.
-func (t *partitionReader) ready() bool {
-	end := t.replica.HighWatermark()
-	if t.readCommitted {
-		end = t.replica.LastStableOffset()
+// ready reports whether the reader is not paused and the next deliverable offset is readable. The caller holds pr.mu.
+func (pr *partitionReader) ready() bool {
+	end := pr.replica.HighWatermark()
+	if pr.readCommitted {
+		end = pr.replica.LastStableOffset()
 	}
-	return !t.paused && t.next != cluster.NoOffset && t.next < end
+	return !pr.paused && pr.next != cluster.NoOffset && pr.next < end
 }
 
 // applyReply records the error or the next deliverable offset from a leader's reply.
-func (t *partitionReader) applyReply(r reply) {
-	t.update(func() {
-		if t.err == nil {
-			t.err = r.err
+func (pr *partitionReader) applyReply(r reply) {
+	pr.update(func() {
+		if pr.err == nil {
+			pr.err = r.err
 		}
-		if r.sequence > t.sequence {
-			t.next, t.sequence = r.next, r.sequence
+		if r.sequence > pr.sequence {
+			pr.next, pr.sequence = r.next, r.sequence
 		}
 	})
 }
 
-func (t *partitionReader) applyImage(img *image.Image) {
-	_, p, ok := img.Partition(partitionOf(t.key))
-	if !ok || p.Leader != t.leader || p.Leader != t.q.cfg.Self && !slices.Contains(p.ISR, t.q.cfg.Self) {
-		t.applyReply(reply{err: partition.ErrNotLeader})
+func (pr *partitionReader) applyImage(img *image.Image) {
+	_, p, ok := img.Partition(partitionOf(pr.key))
+	if !ok || p.Leader != pr.leader || p.Leader != pr.q.cfg.Self && !slices.Contains(p.ISR, pr.q.cfg.Self) {
+		pr.applyReply(reply{err: partition.ErrNotLeader})
 		return
 	}
-	committed := t.q.Settings(t.key.Group).ReadCommitted
-	t.update(func() { t.readCommitted = committed })
+	committed := pr.q.Settings(pr.key.Group).ReadCommitted
+	pr.update(func() { pr.readCommitted = committed })
 }
 
-// setRemoteRead replaces the kept remote read, with t.mu held. The old one is released on another
+// setRemoteRead replaces the kept remote read, with pr.mu held. The old one is released on another
 // goroutine, because that may close a file on a disk that hangs.
-func (t *partitionReader) setRemoteRead(p *indexedRead) {
-	if t.remote != nil {
-		t.expiry.Stop()
-		if !t.q.spawn(t.remote.release) {
-			t.remote.release()
+func (pr *partitionReader) setRemoteRead(p *indexedRead) {
+	if pr.remote != nil {
+		pr.expiry.Stop()
+		if !pr.q.spawn(pr.remote.release) {
+			pr.remote.release()
 		}
 	}
-	t.remote = p
+	pr.remote = p
 	if p != nil {
-		t.expiry = time.AfterFunc(remoteReadTTL, func() {
-			t.update(func() {
-				if t.remote == p {
-					t.setRemoteRead(nil)
+		pr.expiry = time.AfterFunc(remoteReadTTL, func() {
+			pr.update(func() {
+				if pr.remote == p {
+					pr.setRemoteRead(nil)
 				}
 			})
 		})
@@ -202,14 +202,14 @@ type backlog struct {
 }
 
 // measureBacklog measures what a fetch could read now, up to about maxBytes.
-func (t *partitionReader) measureBacklog(maxBytes int) backlog {
-	t.mu.Lock()
-	ready, req := t.ready(), readRequest(t.next, min(maxBytes, localReadBytesMax), t.readCommitted)
-	t.mu.Unlock()
+func (pr *partitionReader) measureBacklog(maxBytes int) backlog {
+	pr.mu.Lock()
+	ready, req := pr.ready(), readRequest(pr.next, min(maxBytes, localReadBytesMax), pr.readCommitted)
+	pr.mu.Unlock()
 	if !ready {
 		return backlog{}
 	}
-	read, err := t.replica.Read(req)
+	read, err := pr.replica.Read(req)
 	read.Release()
 	if err != nil || read.Remote { // acquire reports the error, or starts the remote read
 		return backlog{more: true}
@@ -218,60 +218,60 @@ func (t *partitionReader) measureBacklog(maxBytes int) backlog {
 }
 
 // acquire reads and locks records for a fetch, unless an earlier fetch goes first.
-func (t *partitionReader) acquire(ctx context.Context, f *Fetch, want FetchLimits) (Records, error) {
-	t.mu.Lock()
-	if t.err != nil || !t.mayRead(f) || !t.ready() {
-		defer t.mu.Unlock()
-		return Records{}, t.err
+func (pr *partitionReader) acquire(ctx context.Context, f *Fetch, want FetchLimits) (Records, error) {
+	pr.mu.Lock()
+	if pr.err != nil || !pr.mayRead(f) || !pr.ready() {
+		defer pr.mu.Unlock()
+		return Records{}, pr.err
 	}
-	req := readRequest(t.next, min(want.Bytes, localReadBytesMax), t.readCommitted)
-	p := t.remote
-	err := t.remoteErr
-	t.remoteErr = nil
-	if p != nil && p.First <= t.next && t.next < p.End && p.readCommitted == t.readCommitted {
-		t.expiry.Stop()
-		t.remote = nil
+	req := readRequest(pr.next, min(want.Bytes, localReadBytesMax), pr.readCommitted)
+	p := pr.remote
+	err := pr.remoteErr
+	pr.remoteErr = nil
+	if p != nil && p.First <= pr.next && pr.next < p.End && p.readCommitted == pr.readCommitted {
+		pr.expiry.Stop()
+		pr.remote = nil
 	} else {
 		p = nil
 	}
-	t.mu.Unlock()
+	pr.mu.Unlock()
 	// Get the leader epoch before reading, so that the leader can reject the batches if the log has been truncated since.
-	_, epoch := leaderOf(t.q.cfg.Watch.Image(), partitionOf(t.key))
+	_, epoch := leaderOf(pr.q.cfg.Watch.Image(), partitionOf(pr.key))
 	if p == nil && err == nil {
-		if p, err = t.readLocal(req, want.Records); err != nil {
-			t.applyReply(reply{err: err}) // the replica may have been replaced
+		if p, err = pr.readLocal(req, want.Records); err != nil {
+			pr.applyReply(reply{err: err}) // the replica may have been replaced
 		}
 	}
 	if p == nil {
 		return Records{}, err
 	}
-	defer t.cacheOrReleaseRead(p)
+	defer pr.cacheOrReleaseRead(p)
 	offer := p.candidates(req.Offset, want)
 	if offer.First == offer.End && len(p.batches) > 0 { // the response is full
 		return Records{}, nil
 	}
-	r := t.q.callLeader(partitionOf(t.key), call{kind: kindAcquire, key: t.key, epoch: epoch, member: f.session.key.member, offer: offer}).wait(ctx)
+	r := pr.q.callLeader(partitionOf(pr.key), call{kind: kindAcquire, key: pr.key, epoch: epoch, member: f.session.key.member, offer: offer}).wait(ctx)
 	if r.err != nil {
 		return Records{}, errors.Join(partition.ErrNotLeader, r.err)
 	}
-	t.applyReply(r)
+	pr.applyReply(r)
 	if len(r.deliveries) > 0 {
 		return p.recordsFor(r.deliveries), nil
 	}
 	if r.next == req.Offset {
-		t.update(func() { t.paused = true })
-		time.AfterFunc(emptyReadPause, func() { t.update(func() { t.paused = false }) })
+		pr.update(func() { pr.paused = true })
+		time.AfterFunc(emptyReadPause, func() { pr.update(func() { pr.paused = false }) })
 	}
 	return Records{}, nil
 }
 
 // cacheOrReleaseRead caches p if it is a remote read with undelivered records, and releases it otherwise. Caching lets the object
 // store be read once and sequentially.
-func (t *partitionReader) cacheOrReleaseRead(p *indexedRead) {
+func (pr *partitionReader) cacheOrReleaseRead(p *indexedRead) {
 	kept := false
-	t.update(func() {
-		if kept = p.read.Tier == partition.Remote && t.remote == nil && t.next < p.End; kept {
-			t.setRemoteRead(p)
+	pr.update(func() {
+		if kept = p.read.Tier == partition.Remote && pr.remote == nil && pr.next < p.End; kept {
+			pr.setRemoteRead(p)
 		}
 	})
 	if !kept {
@@ -281,8 +281,8 @@ func (t *partitionReader) cacheOrReleaseRead(p *indexedRead) {
 
 // readLocal reads the local log. For an offset in the remote tier, it returns nil and
 // starts a background read that outlasts the fetch (V2).
-func (t *partitionReader) readLocal(req partition.ReadRequest, recordsWanted int64) (*indexedRead, error) {
-	read, err := t.replica.Read(req)
+func (pr *partitionReader) readLocal(req partition.ReadRequest, recordsWanted int64) (*indexedRead, error) {
+	read, err := pr.replica.Read(req)
 	switch {
 	case errors.Is(err, partition.ErrOffsetOutOfRange): // an acquire without candidates makes the leader check the log start
 		return &indexedRead{OffsetRange: queue.OffsetRange{First: req.Offset, End: req.Offset}}, nil
@@ -291,21 +291,21 @@ func (t *partitionReader) readLocal(req partition.ReadRequest, recordsWanted int
 	case !read.Remote:
 		return newIndexedRead(req, read, recordsWanted)
 	}
-	t.update(func() { t.paused = true })
-	t.q.spawn(func() {
-		ctx, cancel := context.WithTimeout(t.q.ctx, remoteReadTimeout)
+	pr.update(func() { pr.paused = true })
+	pr.q.spawn(func() {
+		ctx, cancel := context.WithTimeout(pr.q.ctx, remoteReadTimeout)
 		defer cancel()
 		req.MaxBytes = remoteReadBytesMax
-		p, err := t.q.readRemote(ctx, t.replica, req)
+		p, err := pr.q.readRemote(ctx, pr.replica, req)
 		if errors.Is(err, partition.ErrOffsetOutOfRange) || ctx.Err() != nil {
 			err = nil // the next fetch tries again
 		}
 		if err == nil && (p == nil || p.End == p.First) {
 			pause(ctx, nil, emptyReadPause)
 		}
-		t.update(func() {
-			t.paused, t.remoteErr = false, err
-			t.setRemoteRead(p)
+		pr.update(func() {
+			pr.paused, pr.remoteErr = false, err
+			pr.setRemoteRead(p)
 		})
 	})
 	return nil, nil

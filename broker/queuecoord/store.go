@@ -26,32 +26,32 @@ const (
 var errCoordinatorOverdue = errors.New("the group's coordinator has not answered yet")
 
 // run keeps the stored queue up to date until the leaderQueue is removed (V3).
-func (o *leaderQueue) run() {
+func (q *leaderQueue) run() {
 	check := time.NewTicker(stateEpochCheckInterval)
 	defer check.Stop()
 	for failures := 0; ; {
-		_, changed := o.q.image()
-		switch busy, err := o.syncWithCoordinator(); {
+		_, changed := q.q.image()
+		switch busy, err := q.syncWithCoordinator(); {
 		case err == nil && busy:
 			failures = 0
 		case errors.Is(err, group.ErrQueueNotFound):
-			o.stop(err)
+			q.stop(err)
 		case errors.Is(err, group.ErrQueueLeaderFenced), errors.Is(err, partition.ErrClosed):
-			o.stop(partition.ErrNotLeader)
+			q.stop(partition.ErrNotLeader)
 		case errors.Is(err, partition.ErrStorage):
-			o.stop(partition.ErrStorage)
-		case o.removeIfDone():
+			q.stop(partition.ErrStorage)
+		case q.removeIfDone():
 			return
 		case err != nil:
-			o.suspendDeliveries(err)
-			pause(o.ctx, changed, backoff.Pause(failures, backoffMin, backoffMax))
+			q.suspendDeliveries(err)
+			pause(q.ctx, changed, backoff.Pause(failures, backoffMin, backoffMax))
 			failures++
 		default:
 			select {
-			case <-o.work:
+			case <-q.work:
 			case <-check.C:
-				o.q.sendCall(o.q.cfg.Self, call{kind: kindRefresh, key: o.key}, nil)
-			case <-o.ctx.Done():
+				q.q.sendCall(q.q.cfg.Self, call{kind: kindRefresh, key: q.key}, nil)
+			case <-q.ctx.Done():
 			}
 		}
 	}
@@ -68,91 +68,91 @@ func pause(ctx context.Context, changed <-chan struct{}, d time.Duration) {
 }
 
 // suspendDeliveries stops the deliveries until the coordinator answers. A fenced queue is loaded again.
-func (o *leaderQueue) suspendDeliveries(err error) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.coordinatorErr = err
+func (q *leaderQueue) suspendDeliveries(err error) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.coordinatorErr = err
 	if errors.Is(err, group.ErrQueueFenced) {
-		o.loaded = false
+		q.loaded = false
 	}
-	o.notifyAndScheduleSave()
+	q.notifyAndScheduleSave()
 }
 
 // syncWithCoordinator sends the group coordinator whichever call is due (load, save or state epoch check), and reports whether
 // it sent a call. Any successful call confirms the state epoch, so it answers the checks that were already waiting (V4).
-func (o *leaderQueue) syncWithCoordinator() (busy bool, err error) {
-	o.mu.Lock()
-	checks := len(o.checks)
-	stateEpoch := o.header.StateEpoch
-	epoch := o.header.LeaderEpoch
-	loaded := o.loaded
-	changed := o.loaded && o.state.Version() > o.savedVersion
-	troubled := o.coordinatorErr != nil
-	o.mu.Unlock()
+func (q *leaderQueue) syncWithCoordinator() (busy bool, err error) {
+	q.mu.Lock()
+	checks := len(q.checks)
+	stateEpoch := q.header.StateEpoch
+	epoch := q.header.LeaderEpoch
+	loaded := q.loaded
+	changed := q.loaded && q.state.Version() > q.savedVersion
+	troubled := q.coordinatorErr != nil
+	q.mu.Unlock()
 	switch {
-	case o.ctx.Err() != nil:
+	case q.ctx.Err() != nil:
 		return false, nil
 	case !loaded:
-		err = o.load()
+		err = q.load()
 	case changed:
-		err = o.save()
+		err = q.save()
 	case checks > 0 || troubled:
-		err = o.callCoordinator(call{kind: kindLoad, epoch: epoch, number: stateEpoch}).err
+		err = q.callCoordinator(call{kind: kindLoad, epoch: epoch, number: stateEpoch}).err
 	default:
 		return false, nil
 	}
 	if err == nil {
-		o.mu.Lock()
-		defer o.mu.Unlock()
-		o.coordinatorErr = nil
-		o.notifyAndScheduleSave()
-		o.resumeCalls(checks, nil)
-		o.startDeadLetterWriter()
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		q.coordinatorErr = nil
+		q.notifyAndScheduleSave()
+		q.resumeCalls(checks, nil)
+		q.startDeadLetterWriter()
 	}
 	return true, err
 }
 
 // callCoordinator calls the group's coordinator.
-func (o *leaderQueue) callCoordinator(c call) reply {
-	t, ok := o.q.cfg.Watch.Image().Topic(o.q.cfg.GroupsTopic)
+func (q *leaderQueue) callCoordinator(c call) reply {
+	t, ok := q.q.cfg.Watch.Image().Topic(q.q.cfg.GroupsTopic)
 	if !ok || len(t.Partitions) == 0 {
 		return reply{err: group.ErrQueueNotFound}
 	}
-	c.key = o.key
-	p := o.q.callLeader(cluster.TopicPartition{Topic: t.ID, Partition: cluster.CoordinatorPartition(o.key.Group, int32(len(t.Partitions)))}, c)
-	soon, cancel := context.WithTimeout(o.ctx, coordinatorOverdueAfter)
+	c.key = q.key
+	p := q.q.callLeader(cluster.TopicPartition{Topic: t.ID, Partition: cluster.CoordinatorPartition(q.key.Group, int32(len(t.Partitions)))}, c)
+	soon, cancel := context.WithTimeout(q.ctx, coordinatorOverdueAfter)
 	defer cancel()
 	r := p.wait(soon)
 	if errors.Is(r.err, context.DeadlineExceeded) {
-		o.suspendDeliveries(errCoordinatorOverdue)
-		r = p.wait(o.ctx)
+		q.suspendDeliveries(errCoordinatorOverdue)
+		r = p.wait(q.ctx)
 	}
 	return r
 }
 
-func (o *leaderQueue) save() error {
-	o.mu.Lock()
-	o.header.Sequence++
-	version, stored := o.state.Version(), o.state.Stored()
-	stored.StateEpoch = o.header.StateEpoch
-	stored.LeaderEpoch = o.header.LeaderEpoch
-	stored.Sequence = o.header.Sequence
-	o.mu.Unlock()
-	if err := o.sendSave(stored); err != nil {
+func (q *leaderQueue) save() error {
+	q.mu.Lock()
+	q.header.Sequence++
+	version, stored := q.state.Version(), q.state.Stored()
+	stored.StateEpoch = q.header.StateEpoch
+	stored.LeaderEpoch = q.header.LeaderEpoch
+	stored.Sequence = q.header.Sequence
+	q.mu.Unlock()
+	if err := q.sendSave(stored); err != nil {
 		return err
 	}
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.savedVersion, o.pendingDeadLetters = version, deadLetterRuns(stored)
-	o.answerCallsAwaitingSave(nil)
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.savedVersion, q.pendingDeadLetters = version, deadLetterRuns(stored)
+	q.answerCallsAwaitingSave(nil)
 	return nil
 }
 
-func (o *leaderQueue) sendSave(stored group.Queue) error {
-	err := o.callCoordinator(call{kind: kindSave, bytes: stored.Append(nil)}).err
-	o.q.saves.Add(1)
+func (q *leaderQueue) sendSave(stored group.Queue) error {
+	err := q.callCoordinator(call{kind: kindSave, bytes: stored.Append(nil)}).err
+	q.q.saves.Add(1)
 	if err != nil {
-		o.q.failedSaves.Add(1)
+		q.q.failedSaves.Add(1)
 	}
 	return err
 }
@@ -163,13 +163,13 @@ func deadLetterRuns(stored group.Queue) []group.Run {
 
 // load fences earlier leaders and reads the stored queue. If no other leader or reset has changed it since the last load, the
 // newer in-memory state is kept, including its record locks.
-func (o *leaderQueue) load() error {
-	leader, epoch := leaderOf(o.q.cfg.Watch.Image(), partitionOf(o.key))
-	if leader != o.q.cfg.Self {
+func (q *leaderQueue) load() error {
+	leader, epoch := leaderOf(q.q.cfg.Watch.Image(), partitionOf(q.key))
+	if leader != q.q.cfg.Self {
 		return group.ErrQueueLeaderFenced
 	}
-	replica, err := o.q.cfg.Replica(partitionOf(o.key))
-	if err == nil && replica != o.replica {
+	replica, err := q.q.cfg.Replica(partitionOf(q.key))
+	if err == nil && replica != q.replica {
 		err = partition.ErrClosed
 	}
 	if err == nil {
@@ -178,7 +178,7 @@ func (o *leaderQueue) load() error {
 	if err != nil {
 		return err
 	}
-	r := o.callCoordinator(call{kind: kindLoad, epoch: epoch})
+	r := q.callCoordinator(call{kind: kindLoad, epoch: epoch})
 	if r.err != nil {
 		return r.err
 	}
@@ -187,18 +187,18 @@ func (o *leaderQueue) load() error {
 		return err
 	}
 	if stored.Start == cluster.NoOffset {
-		if stored.Start, err = o.chooseStartOffset(epoch); err != nil {
+		if stored.Start, err = q.chooseStartOffset(epoch); err != nil {
 			return err
 		}
 		stored.Sequence++
-		if err := o.sendSave(stored); err != nil {
+		if err := q.sendSave(stored); err != nil {
 			return err
 		}
 	}
 	// Only this goroutine writes state and header.
-	keep, written := o.state != nil && stored.StateEpoch == o.header.StateEpoch && stored.SavedEpoch <= o.header.LeaderEpoch, stored.SavedEpoch
+	keep, written := q.state != nil && stored.StateEpoch == q.header.StateEpoch && stored.SavedEpoch <= q.header.LeaderEpoch, stored.SavedEpoch
 	if keep {
-		written = o.header.LeaderEpoch
+		written = q.header.LeaderEpoch
 	}
 	if written == cluster.NoLeaderEpoch || written > epoch {
 		written = epoch // the current epoch ends at the log end
@@ -207,44 +207,44 @@ func (o *leaderQueue) load() error {
 	if err != nil {
 		return err
 	}
-	o.installLoadedQueue(stored, keep, end)
+	q.installLoadedQueue(stored, keep, end)
 	return nil
 }
 
 // installLoadedQueue puts a loaded queue into use. It truncates the queue at end, where the log may have diverged.
-func (o *leaderQueue) installLoadedQueue(stored group.Queue, keepMemoryState bool, end cluster.Offset) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if !keepMemoryState || stored.LeaderEpoch > o.header.LeaderEpoch+1 { // another broker may have led in between
-		o.matchesLogSince = stored.LeaderEpoch
+func (q *leaderQueue) installLoadedQueue(stored group.Queue, keepMemoryState bool, end cluster.Offset) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if !keepMemoryState || stored.LeaderEpoch > q.header.LeaderEpoch+1 { // another broker may have led in between
+		q.matchesLogSince = stored.LeaderEpoch
 	}
 	if !keepMemoryState {
-		o.answerCallsAwaitingSave(queue.ErrRecordNotLocked)
-		o.earlierCounts = o.counts()
-		o.savedVersion = 0
-		o.deadLetterErr = nil
-		o.state = queue.New(stored, o.q.Settings(o.key.Group))
-		o.state.Compacted = o.topicIsCompacted()
+		q.answerCallsAwaitingSave(queue.ErrRecordNotLocked)
+		q.earlierCounts = q.counts()
+		q.savedVersion = 0
+		q.deadLetterErr = nil
+		q.state = queue.New(stored, q.q.Settings(q.key.Group))
+		q.state.Compacted = q.topicIsCompacted()
 	}
 	if end != cluster.NoOffset {
-		o.state.Truncate(end)
+		q.state.Truncate(end)
 	}
-	o.state.Trim(o.replica.LogStartOffset())
-	o.pendingDeadLetters = deadLetterRuns(stored)
-	o.header, o.header.Runs = stored, nil
-	_, epoch := leaderOf(o.q.cfg.Watch.Image(), partitionOf(o.key))
-	o.loaded = epoch <= stored.LeaderEpoch
+	q.state.Trim(q.replica.LogStartOffset())
+	q.pendingDeadLetters = deadLetterRuns(stored)
+	q.header, q.header.Runs = stored, nil
+	_, epoch := leaderOf(q.q.cfg.Watch.Image(), partitionOf(q.key))
+	q.loaded = epoch <= stored.LeaderEpoch
 }
 
 // chooseStartOffset applies share.auto.offset.reset.
-func (o *leaderQueue) chooseStartOffset(epoch cluster.LeaderEpoch) (cluster.Offset, error) {
-	ctx, cancel := context.WithTimeout(o.ctx, time.Minute)
+func (q *leaderQueue) chooseStartOffset(epoch cluster.LeaderEpoch) (cluster.Offset, error) {
+	ctx, cancel := context.WithTimeout(q.ctx, time.Minute)
 	defer cancel()
 	list := func(timestamp int64) (cluster.Offset, error) {
-		found, err := o.replica.ListOffset(ctx, partition.ListOffsetRequest{Timestamp: timestamp, Replica: cluster.NoBroker, CurrentLeaderEpoch: epoch})
+		found, err := q.replica.ListOffset(ctx, partition.ListOffsetRequest{Timestamp: timestamp, Replica: cluster.NoBroker, CurrentLeaderEpoch: epoch})
 		return found.Offset, err
 	}
-	settings := o.q.Settings(o.key.Group)
+	settings := q.q.Settings(q.key.Group)
 	if settings.Reset == group.ResetEarliest {
 		return list(partition.EarliestTimestamp)
 	}

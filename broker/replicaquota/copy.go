@@ -31,37 +31,37 @@ type Wait struct {
 
 // Admit returns how many bytes may be copied now, up to maxBytes. A positive result always permits one batch of any size. If
 // the result is 0, the caller keeps its place in the queue, and should call Admit again after the returned Wait.
-func (c *ReplicaThrottle) Admit(maxBytes int) (int, Wait) {
+func (r *ReplicaThrottle) Admit(maxBytes int) (int, Wait) {
 	maxBytes = max(maxBytes, 1)
-	if c.set == nil {
+	if r.set == nil {
 		return maxBytes, Wait{}
 	}
-	limiter, changed := c.set.limiterOf(c)
-	if limiter != c.limiter {
-		c.Release()
-		c.limiter = limiter
+	limiter, changed := r.set.limiterOf(r)
+	if limiter != r.limiter {
+		r.Release()
+		r.limiter = limiter
 	}
 	if limiter == nil {
 		return maxBytes, Wait{}
 	}
-	if c.turn == nil {
-		c.turn = limiter.TakeUpToBurst(int64(maxBytes))
+	if r.turn == nil {
+		r.turn = limiter.TakeUpToBurst(int64(maxBytes))
 	}
-	if !c.turn.HasBegun() {
-		return 0, Wait{c.side, c.turn.Begun(), changed}
+	if !r.turn.HasBegun() {
+		return 0, Wait{r.side, r.turn.Begun(), changed}
 	}
 	return int(min(int64(maxBytes), limiter.BurstBytes())), Wait{}
 }
 
 // Await blocks until Admit allows some bytes, and returns that number. If ctx ends first, it calls Release.
-func (c *ReplicaThrottle) Await(ctx context.Context, maxBytes int) (int, error) {
+func (r *ReplicaThrottle) Await(ctx context.Context, maxBytes int) (int, error) {
 	for {
-		bytes, wait := c.Admit(maxBytes)
+		bytes, wait := r.Admit(maxBytes)
 		if bytes > 0 {
 			return bytes, nil
 		}
 		if err := wait.Sleep(ctx); err != nil {
-			c.Release()
+			r.Release()
 			return 0, err
 		}
 	}
@@ -80,33 +80,33 @@ func (w Wait) Sleep(ctx context.Context) error {
 }
 
 // Throttled reports whether the copy is rate limited: it either holds a grant from Admit or is waiting for a grant.
-func (c *ReplicaThrottle) Throttled() bool { return c.turn != nil }
+func (r *ReplicaThrottle) Throttled() bool { return r.turn != nil }
 
 // Charge records the bytes and the number of offsets copied since Admit, and ends the grant that Admit gave.
-func (c *ReplicaThrottle) Charge(bytes int, offsetCount, leaderHighWatermark cluster.Offset) {
-	if c.turn == nil {
+func (r *ReplicaThrottle) Charge(bytes int, offsetCount, leaderHighWatermark cluster.Offset) {
+	if r.turn == nil {
 		return
 	}
 	charged := float64(bytes)
-	if backlogOnly := c.limiter != &c.side.limiter; backlogOnly && offsetCount > 0 {
-		if c.mark > 0 {
-			c.credit += max(leaderHighWatermark-c.mark, 0)
+	if backlogOnly := r.limiter != &r.side.limiter; backlogOnly && offsetCount > 0 {
+		if r.mark > 0 {
+			r.credit += max(leaderHighWatermark-r.mark, 0)
 		}
-		free := min(c.credit, offsetCount)
-		c.mark, c.credit = leaderHighWatermark, c.credit-free
+		free := min(r.credit, offsetCount)
+		r.mark, r.credit = leaderHighWatermark, r.credit-free
 		charged *= float64(offsetCount-free) / float64(offsetCount)
 	}
-	c.side.bytes.Add(float64(bytes))
-	c.turn.ChargeActual(int64(charged))
-	c.turn = nil
+	r.side.bytes.Add(float64(bytes))
+	r.turn.ChargeActual(int64(charged))
+	r.turn = nil
 }
 
 // Release gives up the permission granted by Admit, or the place in the rate limiter's queue, without a charge.
-func (c *ReplicaThrottle) Release() {
-	if c.turn != nil {
-		c.turn.ChargeActual(0)
+func (r *ReplicaThrottle) Release() {
+	if r.turn != nil {
+		r.turn.ChargeActual(0)
 	}
-	c.turn = nil
-	c.mark = 0
-	c.credit = 0
+	r.turn = nil
+	r.mark = 0
+	r.credit = 0
 }

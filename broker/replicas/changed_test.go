@@ -53,22 +53,22 @@ var fileChanges = map[string]func(recordbatch.Batch) []byte{
 	},
 }
 
-func (n idle) change(how string, base cluster.Offset) {
+func (i idle) change(how string, base cluster.Offset) {
 	name := oneDir + "/t-0/" + segment.Name(base, segment.LogSuffix)
-	data, err := disk.ReadFile(n.fs, name)
-	require.NoError(n.t, err)
+	data, err := disk.ReadFile(i.fs, name)
+	require.NoError(i.t, err)
 	if how == "no folder" {
 		name = oneDir + "/t-0"
 	}
-	require.NoError(n.t, n.fs.RemoveAll(name))
+	require.NoError(i.t, i.fs.RemoveAll(name))
 	if edit := fileChanges[how]; edit != nil {
-		require.NoError(n.t, disk.WriteFileAtomic(n.fs, name, edit(data)))
+		require.NoError(i.t, disk.WriteFileAtomic(i.fs, name, edit(data)))
 	}
 }
 
 // use runs what must notice a change of the segment, and checks that the replica is reported.
-func (n idle) use(base cluster.Offset) {
-	p := n.get(n.tp.Topic, 0)
+func (i idle) use(base cluster.Offset) {
+	p := i.get(i.tp.Topic, 0)
 	var err error
 	switch base {
 	case 0:
@@ -78,15 +78,15 @@ func (n idle) use(base cluster.Offset) {
 	default:
 		_, err = produce(p, records(1))
 	}
-	require.Error(n.t, err)
+	require.Error(i.t, err)
 	synctest.Wait()
-	wrong, _ := n.m.unreportedDirs()
-	require.Equal(n.t, cluster.LostDirectory, wrong[n.tp])
+	wrong, _ := i.m.unreportedDirs()
+	require.Equal(i.t, cluster.LostDirectory, wrong[i.tp])
 }
 
 // recordLost does what the controller does with that report.
-func (n idle) recordLost(leader cluster.BrokerID, outOfSync ...command.Copy) {
-	_, p, _ := n.ctl.Image().Partition(n.tp)
+func (i idle) recordLost(leader cluster.BrokerID, outOfSync ...command.Copy) {
+	_, p, _ := i.ctl.Image().Partition(i.tp)
 	change := command.PartitionChange{
 		PartitionEpoch: p.PartitionEpoch + 1, Leader: leader, LeaderEpoch: p.LeaderEpoch + 1,
 		Layout: &command.Layout{Replicas: p.Replicas, Dirs: []cluster.DirectoryID{cluster.LostDirectory, {}}[:len(p.Replicas)], OutOfSync: outOfSync},
@@ -94,10 +94,10 @@ func (n idle) recordLost(leader cluster.BrokerID, outOfSync ...command.Copy) {
 	if leader != cluster.NoBroker {
 		change.ISR = []cluster.BrokerID{leader}
 	}
-	n.ctl.apply(command.PartitionsChanged{Topic: n.tp.Topic, Changes: []command.PartitionChange{change}})
+	i.ctl.apply(command.PartitionsChanged{Topic: i.tp.Topic, Changes: []command.PartitionChange{change}})
 	time.Sleep(5 * failedReplicaRetryInterval)
 	synctest.Wait()
-	require.Empty(n.t, n.m.OfflineDirs())
+	require.Empty(i.t, i.m.OfflineDirs())
 }
 
 func forEachChange(t *testing.T, test func(t *testing.T, how string, base cluster.Offset)) {

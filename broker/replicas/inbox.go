@@ -28,14 +28,14 @@ type replicaFailure struct {
 }
 
 // affectedReplicas returns the hosted replicas that the changes may concern.
-func (w changeBatch) affectedReplicas(hosted *registry) (some []*replica) {
-	if w.all {
+func (c changeBatch) affectedReplicas(hosted *registry) (some []*replica) {
+	if c.all {
 		for _, r := range hosted.all() {
 			some = append(some, r)
 		}
 		return some
 	}
-	for _, tp := range w.changed.Sorted() {
+	for _, tp := range c.changed.Sorted() {
 		if r := hosted.lookup(tp); r != nil {
 			some = append(some, r)
 		}
@@ -54,16 +54,16 @@ type changeBatch struct {
 	offline      []replicaFailure
 }
 
-func (b *changeInbox) update(fn func(*changeBatch)) {
-	b.mu.Lock()
-	fn(&b.pending)
-	b.mu.Unlock()
-	chans.Signal(b.kick)
+func (i *changeInbox) update(fn func(*changeBatch)) {
+	i.mu.Lock()
+	fn(&i.pending)
+	i.mu.Unlock()
+	chans.Signal(i.kick)
 }
 
 // onImage queues the changes of a new metadata image.
-func (b *changeInbox) onImage(img *image.Image, d *image.Delta) {
-	b.update(func(w *changeBatch) {
+func (i *changeInbox) onImage(img *image.Image, d *image.Delta) {
+	i.update(func(w *changeBatch) {
 		w.img = img
 		for _, t := range d.Topics {
 			topic := t.Topic()
@@ -80,19 +80,19 @@ func (b *changeInbox) onImage(img *image.Image, d *image.Delta) {
 		}
 		// Recheck every replica: a change of its own registration may fence or unfence this broker, and
 		// a changed broker config affects the settings of every topic.
-		if slices.ContainsFunc(d.Brokers, b.concernsSelf) || d.BrokerConfigsChanged() {
+		if slices.ContainsFunc(d.Brokers, i.concernsSelf) || d.BrokerConfigsChanged() {
 			w.all = true
 		}
 	})
 }
 
-func (b *changeInbox) concernsSelf(c image.BrokerChange) bool {
-	return cmp.Or(c.New, c.Old).ID == b.self
+func (i *changeInbox) concernsSelf(c image.BrokerChange) bool {
+	return cmp.Or(c.New, c.Old).ID == i.self
 }
 
 // onCatalogChange queues a partition whose entry in the catalog of remote segments has changed.
-func (b *changeInbox) onCatalogChange(tp cluster.TopicPartition) {
-	b.update(func(w *changeBatch) {
+func (i *changeInbox) onCatalogChange(tp cluster.TopicPartition) {
+	i.update(func(w *changeBatch) {
 		if w.remote == nil {
 			w.remote = map[cluster.TopicPartition]struct{}{}
 		}
@@ -100,16 +100,16 @@ func (b *changeInbox) onCatalogChange(tp cluster.TopicPartition) {
 	})
 }
 
-func (b *changeInbox) markAllChanged() { b.update(func(w *changeBatch) { w.all = true }) }
+func (i *changeInbox) markAllChanged() { i.update(func(w *changeBatch) { w.all = true }) }
 
-func (b *changeInbox) addFailure(tp cluster.TopicPartition, err error) {
-	b.update(func(w *changeBatch) { w.offline = append(w.offline, replicaFailure{tp, err}) })
+func (i *changeInbox) addFailure(tp cluster.TopicPartition, err error) {
+	i.update(func(w *changeBatch) { w.offline = append(w.offline, replicaFailure{tp, err}) })
 }
 
-func (b *changeInbox) take() changeBatch {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	w := b.pending
-	b.pending = changeBatch{}
+func (i *changeInbox) take() changeBatch {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	w := i.pending
+	i.pending = changeBatch{}
 	return w
 }

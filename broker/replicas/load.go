@@ -70,11 +70,11 @@ func (m *Manager) Load() (dirs []DirLoad, window time.Duration) {
 }
 
 // evictableBytes sums the segments that a replica would give up in a shortage.
-func (t *Retention) evictableBytes(r *replica) (bytes int64) {
+func (re *Retention) evictableBytes(r *replica) (bytes int64) {
 	if r.p.LocalBytes() == 0 {
 		return 0
 	}
-	plan, _ := t.plan(r, true)
+	plan, _ := re.plan(r, true)
 	for _, removal := range plan.Removals {
 		bytes += removal.Segment.Bytes
 	}

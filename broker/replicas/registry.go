@@ -45,40 +45,40 @@ func blockAndSlot(tp cluster.TopicPartition) (first cluster.TopicPartition, slot
 	return cluster.TopicPartition{Topic: tp.Topic, Partition: tp.Partition - slot}, slot
 }
 
-func (s *replicaBlock) empty() bool {
-	for i := range s {
-		if s[i].Load() != nil {
+func (r *replicaBlock) empty() bool {
+	for i := range r {
+		if r[i].Load() != nil {
 			return false
 		}
 	}
 	return true
 }
 
-func (g *registry) put(r *replica) { g.set(r.TopicPartition(), r) }
+func (re *registry) put(r *replica) { re.set(r.TopicPartition(), r) }
 
-func (g *registry) remove(tp cluster.TopicPartition) { g.set(tp, nil) }
+func (re *registry) remove(tp cluster.TopicPartition) { re.set(tp, nil) }
 
-func (g *registry) set(tp cluster.TopicPartition, r *replica) {
-	defer g.changes.Touch(tp)
-	g.writing.Lock()
-	defer g.writing.Unlock()
+func (re *registry) set(tp cluster.TopicPartition, r *replica) {
+	defer re.changes.Touch(tp)
+	re.writing.Lock()
+	defer re.writing.Unlock()
 	first, slot := blockAndSlot(tp)
-	v, ok := g.blocks.Load(first)
+	v, ok := re.blocks.Load(first)
 	if !ok {
 		v = new(replicaBlock)
-		g.blocks.Store(first, v)
+		re.blocks.Store(first, v)
 	}
 	s := v.(*replicaBlock)
 	s[slot].Store(r)
 	if s.empty() {
-		g.blocks.Delete(first)
+		re.blocks.Delete(first)
 	}
 }
 
 // queue creates a work queue for a periodic task. Initially, every hosted replica is due.
-func (g *registry) queue() *due.Queue {
-	q := g.changes.NewQueue()
-	for tp := range g.all() {
+func (re *registry) queue() *due.Queue {
+	q := re.changes.NewQueue()
+	for tp := range re.all() {
 		q.Add(tp)
 	}
 	return q
@@ -89,9 +89,9 @@ func (g *registry) queue() *due.Queue {
 func (m *Manager) Queue() *due.Queue { return m.hosted.queue() }
 
 // visit calls look for each replica that is due in q and has an open log, until ctx ends. look returns its next due time.
-func (g *registry) visit(ctx context.Context, q *due.Queue, now time.Time, look func(*replica) time.Time) {
+func (re *registry) visit(ctx context.Context, q *due.Queue, now time.Time, look func(*replica) time.Time) {
 	q.Visit(now, func(tp cluster.TopicPartition) time.Time {
-		if r := g.lookup(tp); r != nil && r.p != nil && ctx.Err() == nil {
+		if r := re.lookup(tp); r != nil && r.p != nil && ctx.Err() == nil {
 			return look(r)
 		}
 		return due.Never
@@ -99,17 +99,17 @@ func (g *registry) visit(ctx context.Context, q *due.Queue, now time.Time, look 
 }
 
 // lookup returns nil for a partition that is not hosted.
-func (g *registry) lookup(tp cluster.TopicPartition) *replica {
+func (re *registry) lookup(tp cluster.TopicPartition) *replica {
 	first, slot := blockAndSlot(tp)
-	if v, ok := g.blocks.Load(first); ok {
+	if v, ok := re.blocks.Load(first); ok {
 		return v.(*replicaBlock)[slot].Load()
 	}
 	return nil
 }
 
 // open returns the partition's online replica, or ErrUnknownPartition or ErrOffline.
-func (g *registry) open(tp cluster.TopicPartition) (*replica, error) {
-	r := g.lookup(tp)
+func (re *registry) open(tp cluster.TopicPartition) (*replica, error) {
+	r := re.lookup(tp)
 	if r == nil {
 		return nil, fmt.Errorf("%s: %w", tp, ErrUnknownPartition)
 	}
@@ -120,16 +120,16 @@ func (g *registry) open(tp cluster.TopicPartition) (*replica, error) {
 }
 
 // onLogSynced notifies a replica's flusher of a background sync of its log, so that the flusher handles the result.
-func (g *registry) onLogSynced(tp cluster.TopicPartition) {
-	if r := g.lookup(tp); r != nil && r.p != nil {
+func (re *registry) onLogSynced(tp cluster.TopicPartition) {
+	if r := re.lookup(tp); r != nil && r.p != nil {
 		r.p.FlushSoon()
 	}
 }
 
 // all iterates over everything hosted.
-func (g *registry) all() iter.Seq2[cluster.TopicPartition, *replica] {
+func (re *registry) all() iter.Seq2[cluster.TopicPartition, *replica] {
 	return func(yield func(cluster.TopicPartition, *replica) bool) {
-		for _, v := range g.blocks.Range {
+		for _, v := range re.blocks.Range {
 			s := v.(*replicaBlock)
 			for i := range s {
 				if r := s[i].Load(); r != nil && !yield(r.TopicPartition(), r) {
@@ -141,8 +141,8 @@ func (g *registry) all() iter.Seq2[cluster.TopicPartition, *replica] {
 }
 
 // openReplicasIn returns the replicas with an open log in a log directory.
-func (g *registry) openReplicasIn(d *dir) (here []*replica) {
-	for _, r := range g.all() {
+func (re *registry) openReplicasIn(d *dir) (here []*replica) {
+	for _, r := range re.all() {
 		if r.dir == d && r.p != nil {
 			here = append(here, r)
 		}

@@ -48,30 +48,30 @@ type RetentionStats struct {
 }
 
 // Stats returns the counters.
-func (t *Retention) Stats() RetentionStats {
+func (re *Retention) Stats() RetentionStats {
 	return RetentionStats{
-		SegmentsRemoved: t.segments.Load(), BytesRemoved: t.bytes.Load(),
-		RetentionFailures: t.failures.Load(), FutureStamped: t.future.Load(),
+		SegmentsRemoved: re.segments.Load(), BytesRemoved: re.bytes.Load(),
+		RetentionFailures: re.failures.Load(), FutureStamped: re.future.Load(),
 	}
 }
 
 // run applies the limits of age and size, until ctx ends.
-func (t *Retention) run(ctx context.Context) {
-	queue := t.hosted.queue()
-	t.atEachInterval(ctx, func() {
+func (re *Retention) run(ctx context.Context) {
+	queue := re.hosted.queue()
+	re.atEachInterval(ctx, func() {
 		future := 0
-		t.hosted.visit(ctx, queue, t.now(), func(r *replica) time.Time {
-			next, stamped := t.applyAndReschedule(ctx, r)
+		re.hosted.visit(ctx, queue, re.now(), func(r *replica) time.Time {
+			next, stamped := re.applyAndReschedule(ctx, r)
 			future += stamped
 			return next
 		})
-		t.future.Store(int64(future))
+		re.future.Store(int64(future))
 	})
 }
 
 // atEachInterval calls pass after the initial delay and then at each interval, until ctx ends.
-func (t *Retention) atEachInterval(ctx context.Context, pass func()) {
-	timer := time.NewTimer(t.delay)
+func (re *Retention) atEachInterval(ctx context.Context, pass func()) {
+	timer := time.NewTimer(re.delay)
 	defer timer.Stop()
 	for {
 		select {
@@ -80,56 +80,56 @@ func (t *Retention) atEachInterval(ctx context.Context, pass func()) {
 		case <-timer.C:
 		}
 		pass()
-		timer.Reset(max(t.every, time.Millisecond))
+		timer.Reset(max(re.every, time.Millisecond))
 	}
 }
 
 // applyAndReschedule runs one pass over one replica. It returns when the next pass is due, and the
 // number of segments with a timestamp in the future.
-func (t *Retention) applyAndReschedule(ctx context.Context, r *replica) (next time.Time, futureTimestampSegments int) {
-	now := t.now()
-	if r.p.CheckWritable() != nil || t.guard.KeepsLocalSegments() {
+func (re *Retention) applyAndReschedule(ctx context.Context, r *replica) (next time.Time, futureTimestampSegments int) {
+	now := re.now()
+	if r.p.CheckWritable() != nil || re.guard.KeepsLocalSegments() {
 		return now, 0
 	}
-	plan, err := t.applyToReplica(ctx, r, true)
+	plan, err := re.applyToReplica(ctx, r, true)
 	// Check the replica again in the next pass if a removal may still be waiting for the object store, or if it has segments
 	// with future timestamps, which each pass counts anew.
 	next = plan.Next
 	if err != nil || len(plan.Removals) > 0 || plan.FutureStamped > 0 {
 		next = now
 	}
-	t.reportFailure(ctx, r, err)
+	re.reportFailure(ctx, r, err)
 	return next, plan.FutureStamped
 }
 
 // reportFailure logs and counts err, unless it is nil or the replica was deleted or lost its leadership meanwhile.
-func (t *Retention) reportFailure(ctx context.Context, r *replica, err error) {
+func (re *Retention) reportFailure(ctx context.Context, r *replica, err error) {
 	if err == nil || ctx.Err() != nil || errors.Is(err, partition.ErrClosed) || errors.Is(err, partition.ErrNotLeader) || errors.Is(err, locallog.ErrSourceChanged) {
 		return
 	}
-	if _, ok := t.image().TopicByID(r.Meta.Topic); ok {
-		t.failures.Add(1)
-		t.logger.Warn("retention pass failed; the next one tries again", "partition", r.Key.String(), "err", err)
+	if _, ok := re.image().TopicByID(r.Meta.Topic); ok {
+		re.failures.Add(1)
+		re.logger.Warn("retention pass failed; the next one tries again", "partition", r.Key.String(), "err", err)
 	}
 }
 
 // applyToReplica applies the limits of age and size to one replica. If verifyRemote is set, it checks the object store
 // before removing local copies; otherwise it never waits for the store.
-func (t *Retention) applyToReplica(ctx context.Context, r *replica, verifyRemote bool) (plan cleaner.RetentionPlan, err error) {
+func (re *Retention) applyToReplica(ctx context.Context, r *replica, verifyRemote bool) (plan cleaner.RetentionPlan, err error) {
 	if s := r.p.Settings(); s.CleanupPolicy.Delete() || s.Tiered {
 		if err := r.p.VerifyMaxTimestamps(); err != nil {
 			return plan, err
 		}
 	}
-	waits := t.guard.KeepsRecords(r.Meta.Topic)
+	waits := re.guard.KeepsRecords(r.Meta.Topic)
 	limits := RetentionLimits(r.p.Settings())
 	limits.SmallBytes = 0 // left to runSmallSegments
 	if waits {
 		limits.Age, limits.Bytes = config.Forever, config.Unlimited
 	}
-	plan = cleaner.PlanRetention(t.stateOf(r.p.Status(), false), limits)
+	plan = cleaner.PlanRetention(re.stateOf(r.p.Status(), false), limits)
 	if waits {
-		plan.Next = t.now() // the end of the wait makes no replica due
+		plan.Next = re.now() // the end of the wait makes no replica due
 	}
 	if plan.Roll {
 		// Even if the disk is too full for a new segment, go on to remove the sealed segments.
@@ -147,64 +147,64 @@ func (t *Retention) applyToReplica(ctx context.Context, r *replica, verifyRemote
 	}
 	if plan.TrimBelow != cluster.NoOffset {
 		if verifyRemote {
-			t.recheckBelow(ctx, r, plan.TrimBelow)
+			re.recheckBelow(ctx, r, plan.TrimBelow)
 		}
-		if err := t.removeBelow(ctx, r, plan.TrimBelow, plan.Removals[0].Reason); err != nil {
+		if err := re.removeBelow(ctx, r, plan.TrimBelow, plan.Removals[0].Reason); err != nil {
 			return plan, err
 		}
 	}
-	return plan, t.trimWithinFirstSegment(ctx, r, r.p.LogStartOffset(), segmentTrimCopyBytesMax, cleaner.ReasonLogStart)
+	return plan, re.trimWithinFirstSegment(ctx, r, r.p.LogStartOffset(), segmentTrimCopyBytesMax, cleaner.ReasonLogStart)
 }
 
 // recheckBelow checks that the object store still has a replica's local segments below an offset. The replica then
 // keeps those that the store lacks.
-func (t *Retention) recheckBelow(ctx context.Context, r *replica, below cluster.Offset) {
-	if t.recheck != nil && r.p.Settings().Tiered {
-		t.recheck(ctx, r.TopicPartition(), r.p.LocalLogStartOffset(), below)
+func (re *Retention) recheckBelow(ctx context.Context, r *replica, below cluster.Offset) {
+	if re.recheck != nil && r.p.Settings().Tiered {
+		re.recheck(ctx, r.TopicPartition(), r.p.LocalLogStartOffset(), below)
 	}
 }
 
 // removeBelow removes and counts the local segments that end at or below an offset.
-func (t *Retention) removeBelow(ctx context.Context, r *replica, below cluster.Offset, why cleaner.RemovalReason) error {
+func (re *Retention) removeBelow(ctx context.Context, r *replica, below cluster.Offset, why cleaner.RemovalReason) error {
 	removed, bytes, err := r.p.TrimLocal(ctx, below)
-	t.countRemoved(r, removed, bytes, why)
+	re.countRemoved(r, removed, bytes, why)
 	return err
 }
 
 // trimWithinFirstSegment removes the first segment's records below an offset by copying the remaining records. The copy may use up to
 // half of the free disk space.
-func (t *Retention) trimWithinFirstSegment(ctx context.Context, r *replica, below cluster.Offset, copyMax int64, why cleaner.RemovalReason) error {
+func (re *Retention) trimWithinFirstSegment(ctx context.Context, r *replica, below cluster.Offset, copyMax int64, why cleaner.RemovalReason) error {
 	freed, err := r.p.TrimWithinSegment(ctx, below, min(copyMax, r.dir.freeBytes.Load()/2))
 	if freed > 0 {
-		t.countRemoved(r, 1, freed, why)
+		re.countRemoved(r, 1, freed, why)
 	}
 	return err
 }
 
-func (t *Retention) countRemoved(r *replica, removed int, bytes int64, why cleaner.RemovalReason) {
-	t.segments.Add(int64(removed))
-	t.bytes.Add(bytes)
+func (re *Retention) countRemoved(r *replica, removed int, bytes int64, why cleaner.RemovalReason) {
+	re.segments.Add(int64(removed))
+	re.bytes.Add(bytes)
 	if removed > 0 {
-		t.logger.Info("local segments removed", "partition", r.Key.String(), "segments", removed, "bytes", bytes,
+		re.logger.Info("local segments removed", "partition", r.Key.String(), "segments", removed, "bytes", bytes,
 			"reason", string(why), "log_start_offset", r.p.LogStartOffset())
 	}
 }
 
 // plan computes which segments retention would remove from a replica, with or without disk pressure.
-func (t *Retention) plan(r *replica, diskPressure bool) (cleaner.RetentionPlan, partition.Status) {
+func (re *Retention) plan(r *replica, diskPressure bool) (cleaner.RetentionPlan, partition.Status) {
 	s := r.p.Status() // takes RemoteEndOffset before the segments
-	return cleaner.PlanRetention(t.stateOf(s, diskPressure), RetentionLimits(r.p.Settings())), s
+	return cleaner.PlanRetention(re.stateOf(s, diskPressure), RetentionLimits(r.p.Settings())), s
 }
 
 // removalsFor returns the segments that a replica's plan removes for one reason, in log order.
-func (t *Retention) removalsFor(r *replica, why cleaner.RemovalReason) []cleaner.Removal {
-	plan, _ := t.plan(r, why == cleaner.ReasonDiskPressure)
+func (re *Retention) removalsFor(r *replica, why cleaner.RemovalReason) []cleaner.Removal {
+	plan, _ := re.plan(r, why == cleaner.ReasonDiskPressure)
 	return slices.DeleteFunc(plan.Removals, func(removal cleaner.Removal) bool { return removal.Reason != why })
 }
 
-func (t *Retention) stateOf(s partition.Status, diskPressure bool) cleaner.RetentionState {
+func (re *Retention) stateOf(s partition.Status, diskPressure bool) cleaner.RetentionState {
 	state := cleaner.RetentionState{
-		Now: t.now(), Leading: s.Leading, Tiered: s.Remote, LogStart: s.LogStartOffset,
+		Now: re.now(), Leading: s.Leading, Tiered: s.Remote, LogStart: s.LogStartOffset,
 		HighWatermark: s.HighWatermark, RemoteEnd: s.RemoteEndOffset, DiskPressure: diskPressure && s.Tiered,
 		Segments: make([]cleaner.Segment, 0, len(s.Segments)),
 	}

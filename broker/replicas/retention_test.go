@@ -198,64 +198,64 @@ type tier struct {
 	changed    func() // stands for the subscription to the catalog
 }
 
-func (r *tier) set(end cluster.Offset) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.known, r.end = true, end
-	r.changed()
+func (ti *tier) set(end cluster.Offset) {
+	ti.mu.Lock()
+	defer ti.mu.Unlock()
+	ti.known, ti.end = true, end
+	ti.changed()
 }
 
-func (r *tier) RemoteEndOffset(cluster.TopicPartition) (cluster.Offset, bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.end, r.known
+func (ti *tier) RemoteEndOffset(cluster.TopicPartition) (cluster.Offset, bool) {
+	ti.mu.Lock()
+	defer ti.mu.Unlock()
+	return ti.end, ti.known
 }
 
-func (r *tier) LogStartOffset(cluster.TopicPartition) (cluster.Offset, bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.start, r.known
+func (ti *tier) LogStartOffset(cluster.TopicPartition) (cluster.Offset, bool) {
+	ti.mu.Lock()
+	defer ti.mu.Unlock()
+	return ti.start, ti.known
 }
 
-func (r *tier) Advance(_ context.Context, _ cluster.TopicPartition, _ cluster.LeaderEpoch, o, base cluster.Offset) (cluster.Offset, error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.known, r.start = true, max(r.start, o)
-	if o > r.end {
-		r.end = base
+func (ti *tier) Advance(_ context.Context, _ cluster.TopicPartition, _ cluster.LeaderEpoch, o, base cluster.Offset) (cluster.Offset, error) {
+	ti.mu.Lock()
+	defer ti.mu.Unlock()
+	ti.known, ti.start = true, max(ti.start, o)
+	if o > ti.end {
+		ti.end = base
 	}
-	return r.start, nil
+	return ti.start, nil
 }
 
 var errNoObjects = errors.New("no objects here")
 
-func (r *tier) LastEpoch(cluster.TopicPartition) (cluster.LeaderEpoch, cluster.Offset) {
+func (ti *tier) LastEpoch(cluster.TopicPartition) (cluster.LeaderEpoch, cluster.Offset) {
 	return cluster.NoLeaderEpoch, 0
 }
 
-func (r *tier) ReachableEnd(tp cluster.TopicPartition, _ cluster.Offset) cluster.Offset {
-	end, _ := r.RemoteEndOffset(tp)
+func (ti *tier) ReachableEnd(tp cluster.TopicPartition, _ cluster.Offset) cluster.Offset {
+	end, _ := ti.RemoteEndOffset(tp)
 	return end
 }
 
-func (r *tier) LiveBytes(cluster.TopicPartition) int64 { return 0 }
-func (r *tier) Read(context.Context, cluster.TopicPartition, partition.RemoteRead) (partition.RemoteSlice, error) {
+func (ti *tier) LiveBytes(cluster.TopicPartition) int64 { return 0 }
+func (ti *tier) Read(context.Context, cluster.TopicPartition, partition.RemoteRead) (partition.RemoteSlice, error) {
 	return partition.RemoteSlice{}, errNoObjects
 }
 
-func (r *tier) OffsetForTimestamp(context.Context, cluster.TopicPartition, int64, cluster.Offset) (partition.TimestampOffset, bool, error) {
+func (ti *tier) OffsetForTimestamp(context.Context, cluster.TopicPartition, int64, cluster.Offset) (partition.TimestampOffset, bool, error) {
 	return partition.TimestampOffset{}, false, errNoObjects
 }
 
-func (r *tier) EpochEnd(cluster.TopicPartition, cluster.LeaderEpoch) (cluster.LeaderEpoch, cluster.Offset, bool) {
+func (ti *tier) EpochEnd(cluster.TopicPartition, cluster.LeaderEpoch) (cluster.LeaderEpoch, cluster.Offset, bool) {
 	return cluster.NoLeaderEpoch, cluster.NoOffset, false
 }
 
-func (r *tier) Importing(cluster.TopicPartition) bool { return false }
+func (ti *tier) Importing(cluster.TopicPartition) bool { return false }
 
-func (r *tier) Floor(cluster.TopicPartition) cluster.Offset { return cluster.Offset(r.floor.Load()) }
+func (ti *tier) Floor(cluster.TopicPartition) cluster.Offset { return cluster.Offset(ti.floor.Load()) }
 
-func (r *tier) State(context.Context, cluster.TopicPartition) (partition.RemoteState, error) {
+func (ti *tier) State(context.Context, cluster.TopicPartition) (partition.RemoteState, error) {
 	return partition.RemoteState{}, errNoObjects
 }
 

@@ -61,105 +61,105 @@ type follower struct {
 
 // startWithoutWaiting does the work of start, unless that could block. A goroutine for each of thousands of new followers
 // would delay the process's other goroutines, Raft's heartbeats among them.
-func (p *follower) startWithoutWaiting() bool {
-	busy := len(p.applyLock) > 0 // the follower that p replaces is cancelled, so it applies no further response
-	if busy || p.replica.ShouldRestartFromTier() || p.refreshPosition() != nil || p.position.Unsynced || !p.throttleAllowsFetch() {
+func (fo *follower) startWithoutWaiting() bool {
+	busy := len(fo.applyLock) > 0 // the follower that fo replaces is cancelled, so it applies no further response
+	if busy || fo.replica.ShouldRestartFromTier() || fo.refreshPosition() != nil || fo.position.Unsynced || !fo.throttleAllowsFetch() {
 		return false
 	}
-	p.fetcher.enqueue(p)
+	fo.fetcher.enqueue(fo)
 	return true
 }
 
 // start finds the follower's first fetch position.
-func (p *follower) start() {
-	p.applyLock <- struct{}{}
-	if p.ctx.Err() == nil && p.replica.ShouldRestartFromTier() {
-		_ = p.restartFromTier(optionalTierStartTimeout)
+func (fo *follower) start() {
+	fo.applyLock <- struct{}{}
+	if fo.ctx.Err() == nil && fo.replica.ShouldRestartFromTier() {
+		_ = fo.restartFromTier(optionalTierStartTimeout)
 	}
-	<-p.applyLock
-	p.returnToFetchLoop(p.refreshPosition())
+	<-fo.applyLock
+	fo.returnToFetchLoop(fo.refreshPosition())
 }
 
 // apply changes the replica as the leader's answer demands, and finds the next position.
-func (p *follower) apply(a *partitionResponse) (err error) {
+func (fo *follower) apply(a *partitionResponse) (err error) {
 	if a.referenced {
-		p.resolveReferences(a)
+		fo.resolveReferences(a)
 	} else if a.needsNewPosition() {
-		p.wantsBytes = false
+		fo.wantsBytes = false
 	}
-	p.applyLock <- struct{}{}
-	defer func() { <-p.applyLock }()
-	defer p.chargeThrottle(a)
+	fo.applyLock <- struct{}{}
+	defer func() { <-fo.applyLock }()
+	defer fo.chargeThrottle(a)
 	switch {
-	case p.ctx.Err() != nil:
+	case fo.ctx.Err() != nil:
 		err = errNotFollowing
 	case a.refusal == nil && a.diverging == nil:
-		if a.LogStartOffset > p.position.LogStartOffset {
-			a.OnLogStart = p.onLogStart
+		if a.LogStartOffset > fo.position.LogStartOffset {
+			a.OnLogStart = fo.onLogStart
 		}
 		began := time.Now()
-		err = p.replica.AppendFetched(a.Fetched)
-		p.slow = time.Since(began) > slowAppendThreshold
+		err = fo.replica.AppendFetched(a.Fetched)
+		fo.slow = time.Since(began) > slowAppendThreshold
 	case a.refusal == nil:
-		err = p.replica.TruncateToLeader(p.epoch, *a.diverging)
+		err = fo.replica.TruncateToLeader(fo.epoch, *a.diverging)
 	case errors.Is(a.refusal, kerr.OffsetOutOfRange):
-		err = p.replica.RestartAtLogStart(p.epoch, a.LogStartOffset)
+		err = fo.replica.RestartAtLogStart(fo.epoch, a.LogStartOffset)
 	case errors.Is(a.refusal, kerr.OffsetMovedToTieredStorage):
-		err = p.restartFromTier(requiredTierStartTimeout)
+		err = fo.restartFromTier(requiredTierStartTimeout)
 	default:
 		err = fmt.Errorf("the leader answered %w", a.refusal)
 	}
 	if err != nil {
 		return err
 	}
-	before := p.position
-	if err := p.refreshPosition(); err != nil {
+	before := fo.position
+	if err := fo.refreshPosition(); err != nil {
 		return err
 	}
-	if a.needsNewPosition() && p.position == before {
+	if a.needsNewPosition() && fo.position == before {
 		return fmt.Errorf("the leader's answer left the replica at offset %d", before.Offset)
 	}
 	if a.needsNewPosition() {
-		p.retry = retryBackoff{}
+		fo.retry = retryBackoff{}
 	}
 	return nil
 }
 
 // onLogStart is partition.Fetched.OnLogStart. After a failure it sends the old position again, so that even an idle
 // leader repeats its log start offset.
-func (p *follower) onLogStart(err error) {
-	f := p.fetcher
+func (fo *follower) onLogStart(err error) {
+	f := fo.fetcher
 	if err == nil {
-		f.resendPosition(p)
+		f.resendPosition(fo)
 		return
 	}
 	f.m.metrics.partitionErrors.Inc()
-	time.AfterFunc(f.m.cfg.Backoff, func() { f.resendPosition(p) })
+	time.AfterFunc(f.m.cfg.Backoff, func() { f.resendPosition(fo) })
 }
 
 // needsNewPosition reports whether the leader omits this partition until the follower sends a new fetch offset (R2). It ignores
 // unresolved bundle references, after which a follower always sends a new offset.
-func (a *partitionResponse) needsNewPosition() bool {
-	return len(a.Records) > 0 || a.refusal != nil || a.diverging != nil
+func (p *partitionResponse) needsNewPosition() bool {
+	return len(p.Records) > 0 || p.refusal != nil || p.diverging != nil
 }
 
-func (p *follower) refreshPosition() error {
-	position, ok := p.replica.FetchPosition()
-	if !ok || position.LeaderEpoch != p.epoch {
+func (fo *follower) refreshPosition() error {
+	position, ok := fo.replica.FetchPosition()
+	if !ok || position.LeaderEpoch != fo.epoch {
 		return errNotFollowing
 	}
-	p.position = position
+	fo.position = position
 	return nil
 }
 
-func (p *follower) restartFromTier(limit time.Duration) error {
-	slots := p.fetcher.m.tierSlots
-	ctx, cancel := context.WithTimeout(p.ctx, limit)
+func (fo *follower) restartFromTier(limit time.Duration) error {
+	slots := fo.fetcher.m.tierSlots
+	ctx, cancel := context.WithTimeout(fo.ctx, limit)
 	defer cancel()
 	select {
 	case slots <- struct{}{}:
 		defer func() { <-slots }()
-		return p.replica.RestartFromTier(ctx, p.epoch)
+		return fo.replica.RestartFromTier(ctx, fo.epoch)
 	case <-ctx.Done():
 		return fmt.Errorf("waiting for the object store: %w", ctx.Err())
 	}
@@ -167,34 +167,34 @@ func (p *follower) restartFromTier(limit time.Duration) error {
 
 // returnToFetchLoop waits for any retry back-off, sync or throttle, and then queues the follower for its next fetch. err is the
 // result of the follower's last step. It runs in a background goroutine.
-func (p *follower) returnToFetchLoop(err error) {
-	for p.ctx.Err() == nil {
+func (fo *follower) returnToFetchLoop(err error) {
+	for fo.ctx.Err() == nil {
 		switch {
 		case err != nil:
-			p.backOff(err)
-			err = p.refreshPosition()
-		case p.position.Unsynced:
-			if err = p.replica.AwaitSynced(p.ctx); err == nil {
-				err = p.refreshPosition()
+			fo.backOff(err)
+			err = fo.refreshPosition()
+		case fo.position.Unsynced:
+			if err = fo.replica.AwaitSynced(fo.ctx); err == nil {
+				err = fo.refreshPosition()
 			}
-		case p.throttleAllowsFetch():
-			p.fetcher.enqueue(p)
+		case fo.throttleAllowsFetch():
+			fo.fetcher.enqueue(fo)
 			return
 		default:
-			_, _ = p.copy.Await(p.ctx, int(p.fetcher.m.cfg.PartitionBytes))
+			_, _ = fo.copy.Await(fo.ctx, int(fo.fetcher.m.cfg.PartitionBytes))
 		}
 	}
-	p.copy.Release()
+	fo.copy.Release()
 }
 
-func (p *follower) backOff(cause error) {
-	f := p.fetcher
+func (fo *follower) backOff(cause error) {
+	f := fo.fetcher
 	f.m.metrics.partitionErrors.Inc()
 	f.m.metrics.failing.Inc()
 	defer f.m.metrics.failing.Dec()
-	if p.retry.worthLogging() && f.m.warnings.Allow("partition", repeatWarningEvery) {
+	if fo.retry.worthLogging() && f.m.warnings.Allow("partition", repeatWarningEvery) {
 		f.m.cfg.Logger.Warn("a replica cannot follow its leader and keeps trying; `strandline cluster status` lists all that are behind",
-			"topic", p.replica.Topic(), "partition", p.tp.Partition, "leader", f.source.Node, "error", cause)
+			"topic", fo.replica.Topic(), "partition", fo.tp.Partition, "leader", f.source.Node, "error", cause)
 	}
-	chans.Sleep(p.ctx, p.retry.next(f.m.cfg.Backoff))
+	chans.Sleep(fo.ctx, fo.retry.next(f.m.cfg.Backoff))
 }

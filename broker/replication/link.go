@@ -49,68 +49,68 @@ func (m *Manager) newFrameConn(ctx context.Context, conn net.Conn) *frameConn {
 	return l
 }
 
-func (l *frameConn) closeWhenIdle(timeout time.Duration) {
-	defer func() { _ = l.conn.Close() }()
+func (f *frameConn) closeWhenIdle(timeout time.Duration) {
+	defer func() { _ = f.conn.Close() }()
 	tick := time.NewTicker(timeout / idleChecksPerTimeout)
 	defer tick.Stop()
 	var seen uint64
 	for still := 0; still < idleChecksPerTimeout; {
 		select {
 		case <-tick.C:
-		case <-l.ctx.Done():
+		case <-f.ctx.Done():
 			return
 		}
 		still++
-		if now := l.progress.Load(); now != seen {
+		if now := f.progress.Load(); now != seen {
 			seen, still = now, 0
 		}
 	}
-	l.end(errIdleTimeout)
+	f.end(errIdleTimeout)
 }
 
 // wake makes the current or the next read return errReadInterrupted. Any goroutine may call it.
-func (l *frameConn) wake() {
-	if !l.woken.Swap(true) {
-		_ = l.conn.SetReadDeadline(time.Unix(1, 0))
+func (f *frameConn) wake() {
+	if !f.woken.Swap(true) {
+		_ = f.conn.SetReadDeadline(time.Unix(1, 0))
 	}
 }
 
 // nextFrame returns a frame, which is valid until the next call. After errReadInterrupted, the next
 // call continues with the same frame.
-func (l *frameConn) nextFrame() ([]byte, error) {
-	if l.used > 0 {
-		l.buf.B, l.used = l.buf.B[:copy(l.buf.B, l.buf.B[l.used:])], 0
+func (f *frameConn) nextFrame() ([]byte, error) {
+	if f.used > 0 {
+		f.buf.B, f.used = f.buf.B[:copy(f.buf.B, f.buf.B[f.used:])], 0
 	}
-	if err := l.fill(frameLengthBytes); err != nil {
+	if err := f.fill(frameLengthBytes); err != nil {
 		return nil, err
 	}
-	size := int(int32(binary.BigEndian.Uint32(l.buf.B)))
+	size := int(int32(binary.BigEndian.Uint32(f.buf.B)))
 	if size < 0 {
 		return nil, fmt.Errorf("%w: %d bytes", wire.ErrFrameSize, size)
 	}
-	if err := l.fill(frameLengthBytes + size); err != nil {
+	if err := f.fill(frameLengthBytes + size); err != nil {
 		return nil, err
 	}
-	l.used = frameLengthBytes + size
-	return l.buf.B[frameLengthBytes:l.used], nil
+	f.used = frameLengthBytes + size
+	return f.buf.B[frameLengthBytes:f.used], nil
 }
 
-func (l *frameConn) fill(n int) error {
-	for len(l.buf.B) < n {
-		if room := cap(l.buf.B); room < n && (room < preallocBytesMax || room == len(l.buf.B)) {
-			l.replaceBuffer(min(n, max(preallocBytesMax, 2*room))).Free()
+func (f *frameConn) fill(n int) error {
+	for len(f.buf.B) < n {
+		if room := cap(f.buf.B); room < n && (room < preallocBytesMax || room == len(f.buf.B)) {
+			f.replaceBuffer(min(n, max(preallocBytesMax, 2*room))).Free()
 		}
-		b := l.buf.B
-		got, err := l.conn.Read(b[len(b):cap(b)])
-		l.buf.B = b[:len(b)+got]
+		b := f.buf.B
+		got, err := f.conn.Read(b[len(b):cap(b)])
+		f.buf.B = b[:len(b)+got]
 		switch {
 		case got > 0:
-			l.progress.Add(1)
+			f.progress.Add(1)
 		case errors.Is(err, os.ErrDeadlineExceeded):
-			if err := l.conn.SetReadDeadline(time.Time{}); err != nil {
+			if err := f.conn.SetReadDeadline(time.Time{}); err != nil {
 				return err
 			}
-			l.woken.Store(false)
+			f.woken.Store(false)
 			return errReadInterrupted
 		case err != nil:
 			return err
@@ -121,16 +121,16 @@ func (l *frameConn) fill(n int) error {
 
 // replaceBuffer moves the unread bytes to a buffer of at least n bytes. It returns the
 // old buffer, which still holds the last frame.
-func (l *frameConn) replaceBuffer(n int) *wire.Buffer {
-	old := l.buf
-	l.buf = wire.GetBuffer(n)
-	l.buf.B, l.used = append(l.buf.B, old.B[l.used:]...), 0
+func (f *frameConn) replaceBuffer(n int) *wire.Buffer {
+	old := f.buf
+	f.buf = wire.GetBuffer(n)
+	f.buf.B, f.used = append(f.buf.B, old.B[f.used:]...), 0
 	return old
 }
 
 // close closes the connection and returns the first error that ended it.
-func (l *frameConn) close(cause error) error {
-	l.end(cause)
-	l.buf.Free()
-	return context.Cause(l.ctx)
+func (f *frameConn) close(cause error) error {
+	f.end(cause)
+	f.buf.Free()
+	return context.Cause(f.ctx)
 }

@@ -49,24 +49,24 @@ func recordBytes(r *partition.ReadResult) int {
 }
 
 // acceptsBundleReferences reports whether the leader may answer the next fetch with object store references instead of records.
-func (p *follower) acceptsBundleReferences() bool {
-	return p.position.Bucket && !p.wantsBytes && p.fetcher.m.cfg.Bundles.Readable()
+func (fo *follower) acceptsBundleReferences() bool {
+	return fo.position.Bucket && !fo.wantsBytes && fo.fetcher.m.cfg.Bundles.Readable()
 }
 
 // resolveReferences downloads the batches that a response refers to from their bundles. It runs outside the fetch loop (forward B9).
 // Batches that cannot be downloaded in time are requested from the leader in the next fetch.
-func (p *follower) resolveReferences(a *partitionResponse) {
-	m := p.fetcher.m
-	ctx, cancel := context.WithTimeout(p.ctx, m.cfg.LagMax/4) // short enough for the follower to stay in the ISR
+func (fo *follower) resolveReferences(a *partitionResponse) {
+	m := fo.fetcher.m
+	ctx, cancel := context.WithTimeout(fo.ctx, m.cfg.LagMax/4) // short enough for the follower to stay in the ISR
 	defer cancel()
 	size := 0
 	for i := range a.references {
 		size += a.references[i].Ref.Length
 	}
-	a.Records, p.wantsBytes = make([]byte, 0, min(size, int(m.cfg.PartitionBytes))), len(a.references) == 0
+	a.Records, fo.wantsBytes = make([]byte, 0, min(size, int(m.cfg.PartitionBytes))), len(a.references) == 0
 	for i := range a.references {
 		joined, err := m.cfg.Bundles.Read(ctx, a.Records, a.references[i].Ref)
-		if p.wantsBytes = err != nil; p.wantsBytes {
+		if fo.wantsBytes = err != nil; fo.wantsBytes {
 			break
 		}
 		copy(joined[len(a.Records):], a.references[i].Header[:])

@@ -328,8 +328,8 @@ func (s *session) readChangedPartitions() (respondNow bool) {
 	return respondNow
 }
 
-func (m leaderOffsets) after(lastSent leaderOffsets) bool {
-	return m.highWatermark > lastSent.highWatermark || m.logStart > lastSent.logStart
+func (l leaderOffsets) after(lastSent leaderOffsets) bool {
+	return l.highWatermark > lastSent.highWatermark || l.logStart > lastSent.logStart
 }
 
 // moveToQueueFront moves partitions that did not fit into the response to the front of the read queue (R3).

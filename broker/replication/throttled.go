@@ -46,21 +46,21 @@ func (s *session) rereadAfter(p *sessionPartition, wait replicaquota.Wait) {
 }
 
 // throttleAllowsFetch reports whether the follower's position may be sent now (R5), and sets maxBytes.
-func (p *follower) throttleAllowsFetch() bool {
-	p.maxBytes = int(p.fetcher.m.cfg.PartitionBytes)
-	if p.leaderMark != cluster.NoOffset && p.position.Offset >= p.leaderMark {
-		p.copy.Release()
+func (fo *follower) throttleAllowsFetch() bool {
+	fo.maxBytes = int(fo.fetcher.m.cfg.PartitionBytes)
+	if fo.leaderMark != cluster.NoOffset && fo.position.Offset >= fo.leaderMark {
+		fo.copy.Release()
 		return true
 	}
-	p.maxBytes, _ = p.copy.Admit(p.maxBytes)
-	return p.maxBytes > 0
+	fo.maxBytes, _ = fo.copy.Admit(fo.maxBytes)
+	return fo.maxBytes > 0
 }
 
 // positionToSend returns the position for the next fetch. A throttled follower's first fetch omits its high watermark, so that
 // the leader responds even without records and the throttle is released for other partitions at once.
-func (p *follower) positionToSend() partition.FetchPosition {
-	at := p.position
-	if p.leaderMark == cluster.NoOffset && p.copy.Throttled() {
+func (fo *follower) positionToSend() partition.FetchPosition {
+	at := fo.position
+	if fo.leaderMark == cluster.NoOffset && fo.copy.Throttled() {
 		at.HighWatermark = cluster.NoOffset
 	}
 	return at
@@ -68,11 +68,11 @@ func (p *follower) positionToSend() partition.FetchPosition {
 
 // chargeThrottle charges an applied response to the follower's throttle. If a lagging follower gets an empty response, the
 // leader is throttling it, so the follower keeps its own throttle's grant for the records that come later.
-func (p *follower) chargeThrottle(a *partitionResponse) {
+func (fo *follower) chargeThrottle(a *partitionResponse) {
 	if a.refusal == nil {
-		p.leaderMark = a.HighWatermark
+		fo.leaderMark = a.HighWatermark
 	}
-	if a.needsNewPosition() || p.position.Offset >= p.leaderMark {
-		p.copy.Charge(len(a.Records), p.position.Offset-a.Offset, p.leaderMark)
+	if a.needsNewPosition() || fo.position.Offset >= fo.leaderMark {
+		fo.copy.Charge(len(a.Records), fo.position.Offset-a.Offset, fo.leaderMark)
 	}
 }

@@ -98,18 +98,18 @@ var errCallerIsNode = errors.New("the caller is a node: its greeting came too la
 // activityReader wraps the socket for the Reader and counts received bytes as activity.
 type activityReader struct{ c *conn }
 
-func (s activityReader) Read(b []byte) (int, error) {
-	defer s.c.info.Quota.MeasureTransfer(len(b)).End()
-	n, err := s.c.input.Read(b)
+func (a activityReader) Read(b []byte) (int, error) {
+	defer a.c.info.Quota.MeasureTransfer(len(b)).End()
+	n, err := a.c.input.Read(b)
 	if n > 0 {
-		s.c.activity.Add(1)
-		if !s.c.receivedBytes && keystore.LooksLikeTLS(b[:n]) {
+		a.c.activity.Add(1)
+		if !a.c.receivedBytes && keystore.LooksLikeTLS(b[:n]) {
 			return 0, errWantsTLS
 		}
-		if !s.c.receivedBytes && peer.LooksLikeNode(b[:n]) {
+		if !a.c.receivedBytes && peer.LooksLikeNode(b[:n]) {
 			return 0, errCallerIsNode
 		}
-		s.c.receivedBytes = true
+		a.c.receivedBytes = true
 	}
 	return n, err
 }

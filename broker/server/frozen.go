@@ -35,24 +35,24 @@ type regionSend struct {
 }
 
 // isFrozen records one check, and reports whether the client has stopped taking bytes.
-func (p *regionSend) isFrozen() bool {
+func (r *regionSend) isFrozen() bool {
 	// A full socket accepts more only after megabytes have left it. The acknowledged bytes show a slow client sooner.
-	progress := p.conn.activity.Load() + acknowledgedBytes(socketOf(p.conn.nc))
-	if progress != p.progress {
-		p.progress = progress
-		p.stalledChecks = 0
+	progress := r.conn.activity.Load() + acknowledgedBytes(socketOf(r.conn.nc))
+	if progress != r.progress {
+		r.progress = progress
+		r.stalledChecks = 0
 		return false
 	}
-	p.stalledChecks++
-	return p.stalledChecks >= checksUntilFrozen
+	r.stalledChecks++
+	return r.stalledChecks >= checksUntilFrozen
 }
 
 // mustYield names what a frozen send has to give up, if anything.
-func (p *regionSend) mustYield() (held string, ok bool) {
-	if pool := p.holds.ShortPool(); pool != nil {
+func (r *regionSend) mustYield() (held string, ok bool) {
+	if pool := r.holds.ShortPool(); pool != nil {
 		return pool.Name, true
 	}
-	if p.stalledChecks >= checksUntilFileYielded && p.holds.HasDeletedFile() {
+	if r.stalledChecks >= checksUntilFileYielded && r.holds.HasDeletedFile() {
 		return "the disk space of a deleted segment", true
 	}
 	return "", false

@@ -34,12 +34,12 @@ type emptyCluster struct{ api.Cluster }
 
 func (emptyCluster) Image() *image.Image { return image.Empty() }
 
-func (h afterLogin) Serve(ctx context.Context, c *api.Conn, q *wire.Request, out *wire.Out) (api.DeferredResponse, error) {
+func (a afterLogin) Serve(ctx context.Context, c *api.Conn, q *wire.Request, out *wire.Out) (api.DeferredResponse, error) {
 	if q.Key == wire.KeyAPIVersions {
-		return h.versions.Serve(ctx, c, q, out)
+		return a.versions.Serve(ctx, c, q, out)
 	}
 	if c.Principal != "User:alice" {
-		h.t.Errorf("key %d was served to %s", q.Key, c.Principal)
+		a.t.Errorf("key %d was served to %s", q.Key, c.Principal)
 	}
 	answer(out, q.CorrelationID)
 	return nil, nil

@@ -21,12 +21,12 @@ type queuedResponse struct {
 
 func isFetch(key int16) bool { return key == wire.KeyFetch || key == wire.KeyShareFetch }
 
-func (e queuedResponse) drop() {
-	if e.deferred != nil {
-		e.deferred.Abandon()
+func (q queuedResponse) drop() {
+	if q.deferred != nil {
+		q.deferred.Abandon()
 	}
-	if e.out != nil {
-		e.out.Free()
+	if q.out != nil {
+		q.out.Free()
 	}
 }
 

@@ -43,76 +43,76 @@ type model struct {
 }
 
 // apply runs a transition for a client, or with nil for the coordinator.
-func (w *model) apply(by *instance, f func(Metadata, TransitionEnv) Result) Result {
-	env := TransitionEnv{Now: time.UnixMilli(w.rng.Int64N(1e12)), Version: int16(w.rng.IntN(3)), FreshID: cluster.NoProducerID}
-	step := f(w.m, env)
+func (mo *model) apply(by *instance, f func(Metadata, TransitionEnv) Result) Result {
+	env := TransitionEnv{Now: time.UnixMilli(mo.rng.Int64N(1e12)), Version: int16(mo.rng.IntN(3)), FreshID: cluster.NoProducerID}
+	step := f(mo.m, env)
 	if errors.Is(step.Err, ErrNeedProducerID) {
-		w.nextID++
-		env.FreshID = w.nextID
-		step = f(w.m, env)
-		w.seen["rotation"]++
+		mo.nextID++
+		env.FreshID = mo.nextID
+		step = f(mo.m, env)
+		mo.seen["rotation"]++
 	}
-	w.seen[fmt.Sprint(step.Err)]++
+	mo.seen[fmt.Sprint(step.Err)]++
 	refused := step.Err != nil && !errors.Is(step.Err, ErrConcurrent)
-	if by != nil && by == w.newest && !w.timedOut {
-		require.False(w.t, refused, "the newest instance got %v", step.Err)
+	if by != nil && by == mo.newest && !mo.timedOut {
+		require.False(mo.t, refused, "the newest instance got %v", step.Err)
 	}
 	if !step.Changed {
 		return step
 	}
 	if by != nil && by.producer == NoProducer {
-		w.newest, w.timedOut = by, false
+		mo.newest, mo.timedOut = by, false
 	}
-	require.True(w.t, by == nil || by == w.newest, "T3")
-	require.False(w.t, refused)
-	if w.m.State.Completing() {
-		require.Equal(w.t, w.m.State+2, step.Next.State, "T1")
+	require.True(mo.t, by == nil || by == mo.newest, "T3")
+	require.False(mo.t, refused)
+	if mo.m.State.Completing() {
+		require.Equal(mo.t, mo.m.State+2, step.Next.State, "T1")
 	}
-	was, now := w.m.Producer, step.Next.Producer
-	require.True(w.t, now.ID > was.ID || now.ID == was.ID && now.Epoch >= was.Epoch, "T2")
+	was, now := mo.m.Producer, step.Next.Producer
+	require.True(mo.t, now.ID > was.ID || now.ID == was.ID && now.Epoch >= was.Epoch, "T2")
 	stored, err := ParseValue(step.Next.Value())
-	require.NoError(w.t, err)
-	require.Equal(w.t, step.Next, stored, "T4")
-	if w.m.State == Ongoing && stored.State != Ongoing {
-		require.LessOrEqual(w.t, len(stored.Value()), len(w.m.Value())+RecordGrowthBytesMax)
+	require.NoError(mo.t, err)
+	require.Equal(mo.t, step.Next, stored, "T4")
+	if mo.m.State == Ongoing && stored.State != Ongoing {
+		require.LessOrEqual(mo.t, len(stored.Value()), len(mo.m.Value())+RecordGrowthBytesMax)
 	}
-	w.m = stored
+	mo.m = stored
 	return step
 }
 
-func (w *model) send(c *instance, f func(Metadata, TransitionEnv) Result, succeeded func()) {
+func (mo *model) send(c *instance, f func(Metadata, TransitionEnv) Result, succeeded func()) {
 	c.pending = func() bool {
-		step := w.apply(c, f)
-		if errors.Is(step.Err, ErrConcurrent) || w.rng.IntN(4) == 0 {
+		step := mo.apply(c, f)
+		if errors.Is(step.Err, ErrConcurrent) || mo.rng.IntN(4) == 0 {
 			return false
 		}
 		if step.Err == nil {
 			c.producer = step.Next.ClientProducer()
-			require.LessOrEqual(w.t, c.producer.Epoch, LastClientEpoch, "T2")
+			require.LessOrEqual(mo.t, c.producer.Epoch, LastClientEpoch, "T2")
 			succeeded()
 		}
 		return true
 	}
 }
 
-func (w *model) act(c *instance) {
-	version := int16(2 * w.rng.IntN(2))
-	switch n := w.rng.IntN(10); {
+func (mo *model) act(c *instance) {
+	version := int16(2 * mo.rng.IntN(2))
+	switch n := mo.rng.IntN(10); {
 	case c.pending != nil:
 	case c.producer == NoProducer || n == 0:
-		w.send(c, func(m Metadata, env TransitionEnv) Result { return m.Init(env, c.producer, 1000) }, func() {
+		mo.send(c, func(m Metadata, env TransitionEnv) Result { return m.Init(env, c.producer, 1000) }, func() {
 			c.end(false)
-			w.timedOut = false
+			mo.timedOut = false
 		})
 	case n < 5 && len(c.writes) > 0, n == 5 && version == Version2:
 		commit := n < 4
-		w.send(c, func(m Metadata, env TransitionEnv) Result { return m.End(env, c.producer, version, commit) }, func() { c.end(commit) })
+		mo.send(c, func(m Metadata, env TransitionEnv) Result { return m.End(env, c.producer, version, commit) }, func() { c.end(commit) })
 	default:
-		p := Partition{fmt.Sprint("t", w.rng.IntN(2)), w.rng.Int32N(3)}
-		w.send(c, func(m Metadata, env TransitionEnv) Result { return m.Add(env, c.producer, version, []Partition{p}) }, func() {
-			require.NoError(w.t, w.m.Verify(c.producer).Err)
+		p := Partition{fmt.Sprint("t", mo.rng.IntN(2)), mo.rng.Int32N(3)}
+		mo.send(c, func(m Metadata, env TransitionEnv) Result { return m.Add(env, c.producer, version, []Partition{p}) }, func() {
+			require.NoError(mo.t, mo.m.Verify(c.producer).Err)
 			r := &write{producer: c.producer, partition: p, siblings: c.writes}
-			c.writes, w.writes = append(c.writes, r), append(w.writes, r)
+			c.writes, mo.writes = append(c.writes, r), append(mo.writes, r)
 		})
 	}
 	if c.pending() {
@@ -120,45 +120,45 @@ func (w *model) act(c *instance) {
 	}
 }
 
-func (c *instance) end(commit bool) {
-	for _, r := range c.writes {
+func (i *instance) end(commit bool) {
+	for _, r := range i.writes {
 		r.told = &commit
 	}
-	c.writes = nil
+	i.writes = nil
 }
 
-func (w *model) writeMarkers() {
-	for _, r := range w.writes {
-		if w.m.State.Completing() && !r.marked && w.m.Has(r.partition) && r.producer.ID == w.m.Producer.ID && r.producer.Epoch <= w.m.Producer.Epoch {
-			r.marked, r.committed = true, w.m.State == PrepareCommit
+func (mo *model) writeMarkers() {
+	for _, r := range mo.writes {
+		if mo.m.State.Completing() && !r.marked && mo.m.Has(r.partition) && r.producer.ID == mo.m.Producer.ID && r.producer.Epoch <= mo.m.Producer.Epoch {
+			r.marked, r.committed = true, mo.m.State == PrepareCommit
 		}
 	}
-	w.apply(nil, Metadata.Complete)
+	mo.apply(nil, Metadata.Complete)
 }
 
-func (w *model) run() {
+func (mo *model) run() {
 	clients := []*instance{{producer: NoProducer}, {producer: NoProducer}}
 	for range 200 {
-		switch n := w.rng.IntN(40); {
+		switch n := mo.rng.IntN(40); {
 		case n == 0:
 			clients = []*instance{{producer: NoProducer}, clients[0]}
 		case n == 1:
-			w.timedOut = w.apply(nil, Metadata.Fence).Changed || w.timedOut
+			mo.timedOut = mo.apply(nil, Metadata.Fence).Changed || mo.timedOut
 		case n < 14:
-			w.writeMarkers()
+			mo.writeMarkers()
 		default:
-			w.act(clients[w.rng.IntN(2)])
+			mo.act(clients[mo.rng.IntN(2)])
 		}
 	}
-	w.apply(nil, Metadata.Fence)
-	w.writeMarkers()
-	for _, r := range w.writes {
-		require.True(w.t, r.marked, "a record has no marker")
-		require.True(w.t, r.told == nil || *r.told == r.committed, "the client heard another outcome")
+	mo.apply(nil, Metadata.Fence)
+	mo.writeMarkers()
+	for _, r := range mo.writes {
+		require.True(mo.t, r.marked, "a record has no marker")
+		require.True(mo.t, r.told == nil || *r.told == r.committed, "the client heard another outcome")
 		for _, sibling := range r.siblings {
-			require.Equal(w.t, r.committed, sibling.committed, "a transaction is partly committed")
+			require.Equal(mo.t, r.committed, sibling.committed, "a transaction is partly committed")
 		}
-		w.seen[fmt.Sprint("committed ", r.committed)]++
+		mo.seen[fmt.Sprint("committed ", r.committed)]++
 	}
 }
 

@@ -190,7 +190,7 @@ func (slowAck) Err() error              { return nil }
 
 type verifier func(ctx context.Context, v Verification) []error
 
-func (f verifier) Verify(ctx context.Context, v Verification) []error { return f(ctx, v) }
+func (ve verifier) Verify(ctx context.Context, v Verification) []error { return ve(ctx, v) }
 
 // lateConn can keep its bytes and its close on the way while newer connections work.
 type lateConn struct {

@@ -48,20 +48,20 @@ func NewReader(src io.Reader, maxBytes int) *Reader {
 }
 
 // SetBounds replaces the smallest and the largest size of a frame.
-func (f *Reader) SetBounds(minBytes, maxBytes int) { f.minBytes, f.maxBytes = minBytes, maxBytes }
+func (r *Reader) SetBounds(minBytes, maxBytes int) { r.minBytes, r.maxBytes = minBytes, maxBytes }
 
 // NextSize returns the size of the next frame without consuming it. It invalidates the frame that Next returned last.
-func (f *Reader) NextSize() (int, error) {
-	f.freeLarge()
-	if f.buf == nil {
-		f.setBuffer(readAheadInitial)
+func (r *Reader) NextSize() (int, error) {
+	r.freeLarge()
+	if r.buf == nil {
+		r.setBuffer(readAheadInitial)
 	}
-	if err := f.fill(lengthPrefixBytes); err != nil {
+	if err := r.fill(lengthPrefixBytes); err != nil {
 		return 0, err
 	}
-	size := int(int32(binary.BigEndian.Uint32(f.buf.B[f.r:])))
-	if size < f.minBytes || size > f.maxBytes {
-		return 0, fmt.Errorf("%w: %d bytes, bounds are %d and %d", ErrFrameSize, size, f.minBytes, f.maxBytes)
+	size := int(int32(binary.BigEndian.Uint32(r.buf.B[r.r:])))
+	if size < r.minBytes || size > r.maxBytes {
+		return 0, fmt.Errorf("%w: %d bytes, bounds are %d and %d", ErrFrameSize, size, r.minBytes, r.maxBytes)
 	}
 	return size, nil
 }
@@ -69,71 +69,71 @@ func (f *Reader) NextSize() (int, error) {
 // Next returns the next frame without its length. io.EOF means that the stream
 // ended between two frames. The frame is valid until the next call of Next or
 // Close.
-func (f *Reader) Next() ([]byte, error) {
-	size, err := f.NextSize()
+func (r *Reader) Next() ([]byte, error) {
+	size, err := r.NextSize()
 	if err != nil {
 		return nil, err
 	}
-	f.r += lengthPrefixBytes
+	r.r += lengthPrefixBytes
 	if size > readAheadMax-lengthPrefixBytes {
-		return f.readLarge(size)
+		return r.readLarge(size)
 	}
-	if err := f.fill(size); err != nil {
+	if err := r.fill(size); err != nil {
 		return nil, unexpectedEOF(err)
 	}
-	f.ahead = cap(f.buf.B)
-	frame := f.buf.B[f.r : f.r+size : f.r+size]
-	f.r += size
+	r.ahead = cap(r.buf.B)
+	frame := r.buf.B[r.r : r.r+size : r.r+size]
+	r.r += size
 	return frame, nil
 }
 
 // Buffered reports whether Next would return a whole frame without reading.
-func (f *Reader) Buffered() bool {
-	if f.w-f.r < lengthPrefixBytes {
+func (r *Reader) Buffered() bool {
+	if r.w-r.r < lengthPrefixBytes {
 		return false
 	}
-	size := int32(binary.BigEndian.Uint32(f.buf.B[f.r:]))
-	return size >= 0 && f.w-f.r-lengthPrefixBytes >= int(size)
+	size := int32(binary.BigEndian.Uint32(r.buf.B[r.r:]))
+	return size >= 0 && r.w-r.r-lengthPrefixBytes >= int(size)
 }
 
 // Close returns the buffers to their pools.
-func (f *Reader) Close() {
-	f.freeLarge()
-	if f.buf != nil {
-		f.buf.Free()
-		f.buf = nil
+func (r *Reader) Close() {
+	r.freeLarge()
+	if r.buf != nil {
+		r.buf.Free()
+		r.buf = nil
 	}
-	f.r, f.w = 0, 0
+	r.r, r.w = 0, 0
 }
 
-func (f *Reader) freeLarge() {
-	if f.large != nil {
-		f.large.Free()
-		f.large = nil
+func (r *Reader) freeLarge() {
+	if r.large != nil {
+		r.large.Free()
+		r.large = nil
 	}
 }
 
 // fill makes at least n unread bytes available in buf.
-func (f *Reader) fill(n int) error {
-	if f.w-f.r >= n {
+func (r *Reader) fill(n int) error {
+	if r.w-r.r >= n {
 		return nil
 	}
-	if cap(f.buf.B) < n {
-		f.setBuffer(n)
-	} else if f.w == len(f.buf.B) && f.w > readAheadInitial && f.w < readAheadMax {
+	if cap(r.buf.B) < n {
+		r.setBuffer(n)
+	} else if r.w == len(r.buf.B) && r.w > readAheadInitial && r.w < readAheadMax {
 		// The last read filled the buffer, so the client has several requests in flight.
-		f.setBuffer(readAheadMax)
+		r.setBuffer(readAheadMax)
 	}
-	if f.r > 0 {
-		f.w = copy(f.buf.B, f.buf.B[f.r:f.w])
-		f.r = 0
+	if r.r > 0 {
+		r.w = copy(r.buf.B, r.buf.B[r.r:r.w])
+		r.r = 0
 	}
-	for f.w < n {
-		end := min(max(f.ahead, n), len(f.buf.B))
-		m, err := f.src.Read(f.buf.B[f.w:end])
-		f.w += m
-		if err != nil && f.w < n {
-			if f.w > 0 {
+	for r.w < n {
+		end := min(max(r.ahead, n), len(r.buf.B))
+		m, err := r.src.Read(r.buf.B[r.w:end])
+		r.w += m
+		if err != nil && r.w < n {
+			if r.w > 0 {
 				err = unexpectedEOF(err)
 			}
 			return err
@@ -143,32 +143,32 @@ func (f *Reader) fill(n int) error {
 }
 
 // setBuffer replaces the read-ahead buffer with a buffer of at least n bytes, preserving the unread bytes.
-func (f *Reader) setBuffer(n int) {
+func (r *Reader) setBuffer(n int) {
 	b := GetBuffer(n)
 	b.B = b.B[:cap(b.B)]
-	if f.buf != nil {
-		f.w = copy(b.B, f.buf.B[f.r:f.w])
-		f.r = 0
-		f.buf.Free()
+	if r.buf != nil {
+		r.w = copy(b.B, r.buf.B[r.r:r.w])
+		r.r = 0
+		r.buf.Free()
 	}
-	f.buf = b
+	r.buf = b
 }
 
-func (f *Reader) readLarge(size int) ([]byte, error) {
+func (r *Reader) readLarge(size int) ([]byte, error) {
 	b := GetBuffer(min(size, framePreallocationBytesMax))
-	n := copy(b.B[:cap(b.B)], f.buf.B[f.r:f.w])
+	n := copy(b.B[:cap(b.B)], r.buf.B[r.r:r.w])
 	b.B = b.B[:n]
-	f.r, f.w = 0, 0
-	f.ahead = readAheadInitial
-	f.large = b
+	r.r, r.w = 0, 0
+	r.ahead = readAheadInitial
+	r.large = b
 	for len(b.B) < size {
 		if len(b.B) == cap(b.B) {
 			next := GetBuffer(min(size, 2*cap(b.B)))
 			next.B = append(next.B, b.B...)
 			b.Free()
-			b, f.large = next, next
+			b, r.large = next, next
 		}
-		n, err := io.ReadFull(f.src, b.B[len(b.B):min(size, cap(b.B))])
+		n, err := io.ReadFull(r.src, b.B[len(b.B):min(size, cap(b.B))])
 		b.B = b.B[:len(b.B)+n]
 		if err != nil {
 			return nil, unexpectedEOF(err)

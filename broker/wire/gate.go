@@ -35,23 +35,23 @@ func NewDiskReadLimiter(dirs []string, onWait func()) *DiskReadLimiter {
 }
 
 // acquire takes a slot and returns the function that releases it.
-func (g *DiskReadLimiter) acquire(r disk.Region) (release func()) {
-	slot := g.slots[g.dirIndex(r.Handle.File().Name())]
+func (l *DiskReadLimiter) acquire(r disk.Region) (release func()) {
+	slot := l.slots[l.dirIndex(r.Handle.File().Name())]
 	select {
 	case slot <- struct{}{}:
 	default:
-		g.full()
+		l.full()
 		slot <- struct{}{}
 	}
 	return func() { <-slot }
 }
 
-func (g *DiskReadLimiter) dirIndex(name string) int {
+func (l *DiskReadLimiter) dirIndex(name string) int {
 	name = filepath.ToSlash(filepath.Clean(name))
-	for i, d := range g.dirs {
+	for i, d := range l.dirs {
 		if strings.HasPrefix(name, d) {
 			return i
 		}
 	}
-	return len(g.dirs)
+	return len(l.dirs)
 }

@@ -95,12 +95,12 @@ func (l segmentList) from(offset cluster.Offset) iter.Seq2[manifest.Segment, err
 
 func hoursAgo(hours int) time.Time { return time.Now().Add(-time.Duration(hours) * time.Hour) }
 
-func (k bucket) putSegment(b testing.TB, tp cluster.TopicPartition, offset cluster.Offset) manifest.Segment {
-	written := hoursAgo(k.hours - int(offset))
+func (bu bucket) putSegment(b testing.TB, tp cluster.TopicPartition, offset cluster.Offset) manifest.Segment {
+	written := hoursAgo(bu.hours - int(offset))
 	builder := recordbatch.NewBuilder(recordbatch.Options{BaseOffset: offset})
 	builder.Add(written.UnixMilli(), nil, []byte("old"))
 	batch := builder.Build()
-	id := k.newID(offset)
+	id := bu.newID(offset)
 	object, err := segmentobject.Build(b.Context(), segmentobject.Source{
 		TopicName: oldTopic,
 		Topic:     tp.Topic,
@@ -116,14 +116,14 @@ func (k bucket) putSegment(b testing.TB, tp cluster.TopicPartition, offset clust
 	require.NoError(b, err)
 	data, err := io.ReadAll(io.NewSectionReader(object, 0, object.Size()))
 	require.NoError(b, err)
-	key := k.layout.SegmentKey(tp, offset, id)
-	k.Put(key, data, written)
+	key := bu.layout.SegmentKey(tp, offset, id)
+	bu.Put(key, data, written)
 	return manifest.Segment{ID: id, Base: offset, End: offset + 1, Key: key, Object: object.Summary()}
 }
 
 // segments counts the segment objects with a prefix.
-func (k bucket) segments(prefix string) (count int) {
-	for _, e := range k.List(prefix) {
+func (bu bucket) segments(prefix string) (count int) {
+	for _, e := range bu.List(prefix) {
 		if strings.HasSuffix(e.Key, manifest.SegmentSuffix) {
 			count++
 		}

@@ -36,7 +36,7 @@ var (
 type labelIndex map[string][]string
 
 // define adds the labels that a file defines, and lists those that it defines twice.
-func (x labelIndex) define(name, text string) (faults []string) {
+func (l labelIndex) define(name, text string) (faults []string) {
 	owner := name
 	if path.Base(name) == "doc.go" {
 		owner = path.Dir(name)
@@ -44,17 +44,17 @@ func (x labelIndex) define(name, text string) (faults []string) {
 		return nil
 	}
 	for _, m := range labelDefinition.FindAllStringSubmatch(text, -1) {
-		if slices.Contains(x[owner], m[1]) {
+		if slices.Contains(l[owner], m[1]) {
 			faults = append(faults, fmt.Sprintf("%s: %s is defined twice", name, m[1]))
 		}
-		x[owner] = append(x[owner], m[1])
+		l[owner] = append(l[owner], m[1])
 	}
 	return faults
 }
 
 // packagesNamed returns the packages with labels whose path ends in name.
-func (x labelIndex) packagesNamed(name string) (found []string) {
-	for pkg := range x {
+func (l labelIndex) packagesNamed(name string) (found []string) {
+	for pkg := range l {
 		if strings.HasSuffix("/"+pkg, "/"+name) {
 			found = append(found, pkg)
 		}
@@ -64,25 +64,25 @@ func (x labelIndex) packagesNamed(name string) (found []string) {
 
 // qualifier returns the package name that ends the text before a label, or "".
 // The first word in a bracket always counts as one, so that a misspelt name is found.
-func (x labelIndex) qualifier(before string) string {
+func (l labelIndex) qualifier(before string) string {
 	const reach = 200
 	m := wordBeforeLabel.FindStringSubmatch(before[max(0, len(before)-reach):])
-	if m == nil || (m[1] == "" && len(x.packagesNamed(m[2])) == 0) {
+	if m == nil || (m[1] == "" && len(l.packagesNamed(m[2])) == 0) {
 		return ""
 	}
 	return m[2]
 }
 
 // rulesFor counts the rules that a citation in the package pkg leads to.
-func (x labelIndex) rulesFor(pkg, qualifier, label string) (count int) {
+func (l labelIndex) rulesFor(pkg, qualifier, label string) (count int) {
 	owners := []string{pkg}
 	if label[0] == 'I' {
 		owners = []string{sharedLabelsPage}
 	} else if qualifier != "" {
-		owners = x.packagesNamed(qualifier)
+		owners = l.packagesNamed(qualifier)
 	}
 	for _, owner := range owners {
-		if slices.Contains(x[owner], label) {
+		if slices.Contains(l[owner], label) {
 			count++
 		}
 	}
@@ -91,12 +91,12 @@ func (x labelIndex) rulesFor(pkg, qualifier, label string) (count int) {
 
 // check lists the citations in a file's prose that do not lead to exactly one rule.
 // A package name holds for the whole list of labels after it.
-func (x labelIndex) check(name, prose string) (faults []string) {
+func (l labelIndex) check(name, prose string) (faults []string) {
 	for _, list := range labelList.FindAllStringIndex(prose, -1) {
-		qualifier := x.qualifier(prose[:list[0]])
+		qualifier := l.qualifier(prose[:list[0]])
 		for _, at := range oneLabel.FindAllStringIndex(prose[list[0]:list[1]], -1) {
 			start, end := list[0]+at[0], list[0]+at[1]
-			count := x.rulesFor(path.Dir(name), qualifier, prose[start:end])
+			count := l.rulesFor(path.Dir(name), qualifier, prose[start:end])
 			if count == 1 || productNames.MatchString(prose[start:]) {
 				continue
 			}

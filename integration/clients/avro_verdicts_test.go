@@ -34,19 +34,19 @@ func both(layout string, parts ...versions) (out versions) {
 	return out
 }
 
-func (g *avroPairs) pick(choices ...string) versions {
-	first := choices[g.IntN(len(choices))]
-	if g.IntN(5) > 0 {
+func (a *avroPairs) pick(choices ...string) versions {
+	first := choices[a.IntN(len(choices))]
+	if a.IntN(5) > 0 {
 		return versions{first, first}
 	}
-	return versions{first, choices[g.IntN(len(choices))]}
+	return versions{first, choices[a.IntN(len(choices))]}
 }
 
 // list sometimes leaves an item out of one version.
-func (g *avroPairs) list(item func(int) versions) (out versions) {
-	for n := range g.IntN(4) {
+func (a *avroPairs) list(item func(int) versions) (out versions) {
+	for n := range a.IntN(4) {
 		for i, text := range item(n) {
-			if g.IntN(8) > 0 {
+			if a.IntN(8) > 0 {
 				out[i] = strings.TrimPrefix(out[i]+","+text, ",")
 			}
 		}
@@ -54,49 +54,49 @@ func (g *avroPairs) list(item func(int) versions) (out versions) {
 	return out
 }
 
-func (g *avroPairs) name() versions {
-	n := fmt.Sprint(max(0, len(g.names)-g.IntN(4)/3))
+func (a *avroPairs) name() versions {
+	n := fmt.Sprint(max(0, len(a.names)-a.IntN(4)/3))
 	if kit.Long() { // among that many pairs, a name used twice meets the refusal in docs/schema-registry.md
-		n = fmt.Sprint(len(g.names))
+		n = fmt.Sprint(len(a.names))
 	}
-	name := g.pick("T"+n, "a.T"+n, "b.T"+n, "a.U"+n)
-	g.names = append(g.names, name)
-	return both(`"name":%q,"aliases":[%s]`, name, g.pick("", `"T`+n+`"`, `"a.U`+n+`"`, `"b.T`+n+`"`, `".T`+n+`"`))
+	name := a.pick("T"+n, "a.T"+n, "b.T"+n, "a.U"+n)
+	a.names = append(a.names, name)
+	return both(`"name":%q,"aliases":[%s]`, name, a.pick("", `"T`+n+`"`, `"a.U`+n+`"`, `"b.T`+n+`"`, `".T`+n+`"`))
 }
 
-func (g *avroPairs) schema(depth int) versions {
-	if g.IntN(4) > 0 {
-		return g.branch(depth)
+func (a *avroPairs) schema(depth int) versions {
+	if a.IntN(4) > 0 {
+		return a.branch(depth)
 	}
-	if g.IntN(2) > 0 {
-		return both("[%s]", g.list(func(int) versions { return g.branch(depth) }))
+	if a.IntN(2) > 0 {
+		return both("[%s]", a.list(func(int) versions { return a.branch(depth) }))
 	}
-	layout, inner := g.pick(`%s`, `[%s]`, `["null",%s]`, `[%s,"null"]`), g.branch(depth)
+	layout, inner := a.pick(`%s`, `[%s]`, `["null",%s]`, `[%s,"null"]`), a.branch(depth)
 	return versions{both(layout[0], inner)[0], both(layout[1], inner)[1]}
 }
 
-func (g *avroPairs) branch(depth int) versions {
-	decimal := g.pick("", `,"logicalType":"decimal","precision":4,"scale":2`, `,"logicalType":"decimal","precision":4`, `,"logicalType":"decimal","precision":6,"scale":2`, `,"logicalType":"decimal"`)
-	switch n := g.IntN(7 + 3*depth); {
+func (a *avroPairs) branch(depth int) versions {
+	decimal := a.pick("", `,"logicalType":"decimal","precision":4,"scale":2`, `,"logicalType":"decimal","precision":4`, `,"logicalType":"decimal","precision":6,"scale":2`, `,"logicalType":"decimal"`)
+	switch n := a.IntN(7 + 3*depth); {
 	case n > 7:
-		return both(`{"type":%q,%s,"fields":[%s]}`, g.pick("record", "record", "error"), g.name(), g.list(func(i int) versions {
-			return both(`{"name":%q,"type":%s%s%s}`, g.pick(fmt.Sprint("f", i), fmt.Sprint("g", i)), g.schema(depth-1),
-				g.pick("", "", `,"default":null`, `,"default":1`, `,"default":"A"`, `,"default":{}`), g.pick("", "", "", "", "", "", `,"aliases":["h"]`, `,"aliases":["g0"]`))
+		return both(`{"type":%q,%s,"fields":[%s]}`, a.pick("record", "record", "error"), a.name(), a.list(func(i int) versions {
+			return both(`{"name":%q,"type":%s%s%s}`, a.pick(fmt.Sprint("f", i), fmt.Sprint("g", i)), a.schema(depth-1),
+				a.pick("", "", `,"default":null`, `,"default":1`, `,"default":"A"`, `,"default":{}`), a.pick("", "", "", "", "", "", `,"aliases":["h"]`, `,"aliases":["g0"]`))
 		}))
 	case n == 7:
-		return both(`{"type":%s:%s}`, g.pick(`"array","items"`, `"map","values"`), g.schema(depth-1))
+		return both(`{"type":%s:%s}`, a.pick(`"array","items"`, `"map","values"`), a.schema(depth-1))
 	case n == 6:
-		return both(`{"type":"enum",%s,"symbols":[%s]%s}`, g.name(), g.pick(`"A"`, `"A","B"`, `"C","B","A"`), g.pick("", `,"default":"A"`))
+		return both(`{"type":"enum",%s,"symbols":[%s]%s}`, a.name(), a.pick(`"A"`, `"A","B"`, `"C","B","A"`), a.pick("", `,"default":"A"`))
 	case n == 5:
-		return both(`{"type":"fixed",%s,"size":%s%s}`, g.name(), g.pick("4", "16"), decimal)
+		return both(`{"type":"fixed",%s,"size":%s%s}`, a.name(), a.pick("4", "16"), decimal)
 	case n == 4:
-		return both(`{"type":%q%s}`, g.pick("bytes", "string"), decimal)
-	case n == 3 && len(g.names) > 0:
-		return both("%q", g.names[g.IntN(len(g.names))])
+		return both(`{"type":%q%s}`, a.pick("bytes", "string"), decimal)
+	case n == 3 && len(a.names) > 0:
+		return both("%q", a.names[a.IntN(len(a.names))])
 	case n == 2:
-		return both(`{"type":%q,"logicalType":%q}`, g.pick("int", "long", "string"), g.pick("date", "timestamp-millis", "timestamp-micros", "uuid"))
+		return both(`{"type":%q,"logicalType":%q}`, a.pick("int", "long", "string"), a.pick("date", "timestamp-millis", "timestamp-micros", "uuid"))
 	}
-	return both("%q", g.pick("null", "boolean", "int", "long", "float", "double", "bytes", "string"))
+	return both("%q", a.pick("null", "boolean", "int", "long", "float", "double", "bytes", "string"))
 }
 
 func TestAvroVerdictsEqualJavas(t *testing.T) {

@@ -178,9 +178,9 @@ func refused(t *testing.T, s *kit.Server, want string, args ...string) {
 // signals tells that its member has joined.
 type signals struct{ joined chan struct{} }
 
-func (h signals) Setup(sarama.ConsumerGroupSession) error   { close(h.joined); return nil }
-func (h signals) Cleanup(sarama.ConsumerGroupSession) error { return nil }
-func (h signals) ConsumeClaim(s sarama.ConsumerGroupSession, _ sarama.ConsumerGroupClaim) error {
+func (si signals) Setup(sarama.ConsumerGroupSession) error   { close(si.joined); return nil }
+func (si signals) Cleanup(sarama.ConsumerGroupSession) error { return nil }
+func (si signals) ConsumeClaim(s sarama.ConsumerGroupSession, _ sarama.ConsumerGroupClaim) error {
 	<-s.Context().Done()
 	return nil
 }

@@ -116,8 +116,8 @@ func TestManyBrokers(t *testing.T) {
 // by session, and on a busy machine one share is too little for 30 brokers.
 type ownSessions struct{ t *testing.T }
 
-func (v ownSessions) Site(int32) kit.Site {
-	client, controller := kit.FreeAddr(v.t), kit.FreeAddr(v.t)
+func (o ownSessions) Site(int32) kit.Site {
+	client, controller := kit.FreeAddr(o.t), kit.FreeAddr(o.t)
 	site := kit.Site{Client: client, BindClient: client, Controller: controller, BindController: controller, Admin: "127.0.0.1"}
 	if kit.Long() {
 		site.Wrapper = []string{"setsid"}
@@ -199,23 +199,23 @@ func startRoundRobin(t *testing.T, c *kit.Cluster, partitions int32) *roundRobin
 	return w
 }
 
-func (w *roundRobin) advance(records int32) {
-	goal := w.written.Load() + records
-	kit.Eventually(w.t, kit.ClusterTimeout, "writes go on", func() bool { return w.written.Load() >= goal })
+func (rr *roundRobin) advance(records int32) {
+	goal := rr.written.Load() + records
+	kit.Eventually(rr.t, kit.ClusterTimeout, "writes go on", func() bool { return rr.written.Load() >= goal })
 }
 
 // stopAndCheck requires that each acknowledged number is at its offset.
-func (w *roundRobin) stopAndCheck() {
-	w.stopped.Store(true)
-	w.writer.Wait()
-	client := w.cluster.Client(kgo.ConsumeTopics("t"))
+func (rr *roundRobin) stopAndCheck() {
+	rr.stopped.Store(true)
+	rr.writer.Wait()
+	client := rr.cluster.Client(kgo.ConsumeTopics("t"))
 	defer client.Close()
 	defer time.AfterFunc(kit.ClusterTimeout, client.Close).Stop()
-	for left := w.written.Load(); left > 0; {
-		fetches := client.PollFetches(w.t.Context())
-		require.False(w.t, fetches.IsClientClosed(), "%d records are missing", left)
+	for left := rr.written.Load(); left > 0; {
+		fetches := client.PollFetches(rr.t.Context())
+		require.False(rr.t, fetches.IsClientClosed(), "%d records are missing", left)
 		fetches.EachRecord(func(r *kgo.Record) {
-			require.Equal(w.t, fmt.Sprint(int32(r.Offset)*w.partitions+r.Partition), string(r.Value))
+			require.Equal(rr.t, fmt.Sprint(int32(r.Offset)*rr.partitions+r.Partition), string(r.Value))
 			left--
 		})
 	}

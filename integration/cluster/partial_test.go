@@ -71,12 +71,12 @@ func withHalfBroken(t *testing.T, name string, test func(*testing.T, *halfBroken
 
 // onDisk spares the Pebble databases other than Raft's log. They wait on locks that would
 // stop the fake clock.
-func (c *halfBroken) onDisk(node int, op disktest.Op) {
-	if node >= len(c.delays) {
+func (h *halfBroken) onDisk(node int, op disktest.Op) {
+	if node >= len(h.delays) {
 		return
 	}
-	d := c.delays[node].Load()
-	if d != nil && c.writesToo.Load() && (op.Kind == disktest.OpWriteAt || op.Kind == disktest.OpWriteV) && strings.HasPrefix(op.Name, "/logs/") {
+	d := h.delays[node].Load()
+	if d != nil && h.writesToo.Load() && (op.Kind == disktest.OpWriteAt || op.Kind == disktest.OpWriteV) && strings.HasPrefix(op.Name, "/logs/") {
 		<-d.ended
 	}
 	safe := strings.HasPrefix(op.Name, "/logs/") || strings.HasSuffix(op.Name, ".lock") || strings.HasPrefix(op.Name, "/metadata/raft/") && strings.HasSuffix(op.Name, ".log")
@@ -88,16 +88,16 @@ func (c *halfBroken) onDisk(node int, op disktest.Op) {
 	}
 }
 
-func (c *halfBroken) delaySyncs(dir string, each time.Duration, ids ...int32) {
+func (h *halfBroken) delaySyncs(dir string, each time.Duration, ids ...int32) {
 	for _, id := range ids {
-		c.delays[id-1].Store(&syncDelay{dir, each, make(chan struct{})})
+		h.delays[id-1].Store(&syncDelay{dir, each, make(chan struct{})})
 	}
 }
 
-func (c *halfBroken) repair() {
-	c.net.RepairAll()
-	for i := range c.delays {
-		if d := c.delays[i].Swap(nil); d != nil {
+func (h *halfBroken) repair() {
+	h.net.RepairAll()
+	for i := range h.delays {
+		if d := h.delays[i].Swap(nil); d != nil {
 			close(d.ended)
 		}
 	}
@@ -111,25 +111,25 @@ func around(id int32, fault func(from, to string)) {
 	fault(hostOf((id+1)%3+1), hostOf(id))
 }
 
-func (c *halfBroken) dial(ctx context.Context, _, address string) (net.Conn, error) {
-	return c.net.Host("client").Dial(ctx, address)
+func (h *halfBroken) dial(ctx context.Context, _, address string) (net.Conn, error) {
+	return h.net.Host("client").Dial(ctx, address)
 }
 
-func (c *halfBroken) connect(id int32) *kit.Raw {
-	conn, err := c.dial(c.t.Context(), "", hostOf(id)+":9092")
-	require.NoError(c.t, err)
-	return kit.NewRaw(c.t, conn)
+func (h *halfBroken) connect(id int32) *kit.Raw {
+	conn, err := h.dial(h.t.Context(), "", hostOf(id)+":9092")
+	require.NoError(h.t, err)
+	return kit.NewRaw(h.t, conn)
 }
 
-func (c *halfBroken) call(id int32, req kmsg.Request) kmsg.Response {
-	socket := c.connect(id)
+func (h *halfBroken) call(id int32, req kmsg.Request) kmsg.Response {
+	socket := h.connect(id)
 	defer socket.Close()
 	return socket.Call(req)
 }
 
 // shape describes the replicated topics in one node's image.
-func (c *halfBroken) shape(id int32) string {
-	img, inSync := c.nodes[id-1].Image(), 0
+func (h *halfBroken) shape(id int32) string {
+	img, inSync := h.nodes[id-1].Image(), 0
 	var leaders []cluster.BrokerID
 	for id := 1; id <= 3; id++ {
 		topic, _ := img.Topic(fmt.Sprint("t", id))
@@ -141,15 +141,15 @@ func (c *halfBroken) shape(id int32) string {
 // longestPause runs a producer for each replicated topic, from just before a fault until a
 // minute after it. Each knows only its topic's first leader. It returns how long after the
 // fault the last slow write ended.
-func (c *halfBroken) longestPause(fault func()) time.Duration {
+func (h *halfBroken) longestPause(fault func()) time.Duration {
 	var producers sync.WaitGroup
 	ends, struck := make([]time.Duration, 3), time.Now().Add(time.Second)
-	ctx, cancel := context.WithDeadline(c.t.Context(), struck.Add(time.Minute))
+	ctx, cancel := context.WithDeadline(h.t.Context(), struck.Add(time.Minute))
 	defer cancel()
 	for i := range int32(3) {
-		client, err := kgo.NewClient(kgo.SeedBrokers(hostOf(i+1)+":9092"), kgo.Dialer(c.dial), kgo.MetadataMinAge(250*time.Millisecond),
+		client, err := kgo.NewClient(kgo.SeedBrokers(hostOf(i+1)+":9092"), kgo.Dialer(h.dial), kgo.MetadataMinAge(250*time.Millisecond),
 			kgo.RetryBackoffFn(func(int) time.Duration { return 100 * time.Millisecond }))
-		require.NoError(c.t, err)
+		require.NoError(h.t, err)
 		context.AfterFunc(ctx, client.Close)
 		producers.Go(func() {
 			for ; time.Since(struck) < 50*time.Second; time.Sleep(200 * time.Millisecond) {
@@ -163,25 +163,25 @@ func (c *halfBroken) longestPause(fault func()) time.Duration {
 	time.Sleep(time.Until(struck))
 	fault()
 	producers.Wait()
-	c.t.Logf("writes paused until %v after the fault", ends)
+	h.t.Logf("writes paused until %v after the fault", ends)
 	return slices.Max(ends)
 }
 
-func (c *halfBroken) requireWhole() {
-	c.repair()
+func (h *halfBroken) requireWhole() {
+	h.repair()
 	time.Sleep(10 * time.Second)
 	for id := int32(1); id <= 3; id++ {
-		require.Contains(c.t, c.shape(id), "9 in sync")
-		c.requireWritable(id, fmt.Sprint("sole", id))
+		require.Contains(h.t, h.shape(id), "9 in sync")
+		h.requireWritable(id, fmt.Sprint("sole", id))
 	}
 }
 
-func (c *halfBroken) requireWritable(id int32, topic string) {
-	require.Zero(c.t, soleErrorCode(c.call(id, produceOfValue(topic, -1, "v"))), topic)
+func (h *halfBroken) requireWritable(id int32, topic string) {
+	require.Zero(h.t, soleErrorCode(h.call(id, produceOfValue(topic, -1, "v"))), topic)
 }
 
-func (c *halfBroken) fetchCode(id int32, topic string, offset int64) error {
-	return kerr.ErrorForCode(c.call(id, kit.Fetch(11, topic, 0, offset, 1<<20)).(*kmsg.FetchResponse).Topics[0].Partitions[0].ErrorCode)
+func (h *halfBroken) fetchCode(id int32, topic string, offset int64) error {
+	return kerr.ErrorForCode(h.call(id, kit.Fetch(11, topic, 0, offset, 1<<20)).(*kmsg.FetchResponse).Topics[0].Partitions[0].ErrorCode)
 }
 
 func TestHungDisk(t *testing.T) {

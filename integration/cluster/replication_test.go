@@ -28,7 +28,7 @@ func startPlaced(t *testing.T) placed {
 }
 
 // create makes a topic that its first replica leads.
-func (c placed) create(topic string, configs map[string]string, replicas ...int32) {
+func (p placed) create(topic string, configs map[string]string, replicas ...int32) {
 	rt := kmsg.CreateTopicsRequestTopic{Topic: topic, NumPartitions: -1, ReplicationFactor: -1}
 	rt.ReplicaAssignment = []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: replicas}}
 	for name, value := range configs {
@@ -36,27 +36,27 @@ func (c placed) create(topic string, configs map[string]string, replicas ...int3
 	}
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.Topics = append(req.Topics, rt)
-	resp, err := req.RequestWith(c.t.Context(), c.Client())
-	require.NoError(c.t, err)
-	require.NoError(c.t, kerr.ErrorForCode(resp.Topics[0].ErrorCode))
-	c.AwaitInSync(topic)
+	resp, err := req.RequestWith(p.t.Context(), p.Client())
+	require.NoError(p.t, err)
+	require.NoError(p.t, kerr.ErrorForCode(resp.Topics[0].ErrorCode))
+	p.AwaitInSync(topic)
 }
 
-func (c placed) deleteBelow(topic string, offset int64) {
+func (p placed) deleteBelow(topic string, offset int64) {
 	var below kadm.Offsets
 	below.AddOffset(topic, 0, offset, -1)
-	deleted, err := kadm.NewClient(c.Client()).DeleteRecords(c.t.Context(), below)
-	require.NoError(c.t, err)
-	require.NoError(c.t, deleted.Error())
-	require.Equal(c.t, offset, deleted[topic][0].LowWatermark)
+	deleted, err := kadm.NewClient(p.Client()).DeleteRecords(p.t.Context(), below)
+	require.NoError(p.t, err)
+	require.NoError(p.t, deleted.Error())
+	require.Equal(p.t, offset, deleted[topic][0].LowWatermark)
 }
 
 // offsets returns the log start offset and the high watermark.
-func (c placed) offsets(topic string) (both [2]int64) {
-	admin := kadm.NewClient(c.Client())
+func (p placed) offsets(topic string) (both [2]int64) {
+	admin := kadm.NewClient(p.Client())
 	for i, list := range []func(context.Context, ...string) (kadm.ListedOffsets, error){admin.ListStartOffsets, admin.ListEndOffsets} {
-		kit.Eventually(c.t, kit.ClusterTimeout, "offsets are listed", func() bool {
-			listed, err := list(c.t.Context(), topic)
+		kit.Eventually(p.t, kit.ClusterTimeout, "offsets are listed", func() bool {
+			listed, err := list(p.t.Context(), topic)
 			both[i] = listed[topic][0].Offset
 			return err == nil && listed.Error() == nil
 		})
@@ -64,14 +64,14 @@ func (c placed) offsets(topic string) (both [2]int64) {
 	return both
 }
 
-func (c placed) folder(node int32, topic string) string {
-	return filepath.Join(c.Node(node).Dir, "logs", topic+"-0")
+func (p placed) folder(node int32, topic string) string {
+	return filepath.Join(p.Node(node).Dir, "logs", topic+"-0")
 }
 
 // stores reports whether a node's segments may contain the text.
-func (c placed) stores(node int32, topic, text string) bool {
-	names, err := filepath.Glob(filepath.Join(c.folder(node, topic), "*.log"))
-	require.NoError(c.t, err)
+func (p placed) stores(node int32, topic, text string) bool {
+	names, err := filepath.Glob(filepath.Join(p.folder(node, topic), "*.log"))
+	require.NoError(p.t, err)
 	return slices.ContainsFunc(names, func(name string) bool {
 		data, err := os.ReadFile(name)
 		return err != nil || bytes.Contains(data, []byte(text))
@@ -129,13 +129,13 @@ func TestDeletionsHoldOnTheNextLeader(t *testing.T) {
 }
 
 // moveLeader reassigns a topic and has the first replica lead.
-func (c placed) moveLeader(topic string, replicas ...int32) {
-	admin := kadm.NewClient(c.Client())
-	_, err := admin.AlterPartitionAssignments(c.t.Context(), kadm.AlterPartitionAssignmentsReq{topic: {0: replicas}})
-	require.NoError(c.t, err)
-	kit.Eventually(c.t, kit.ClusterTimeout, "the first replica leads", func() bool {
-		_, err := admin.ElectLeaders(c.t.Context(), kadm.ElectPreferredReplica, kadm.TopicsSet{topic: {0: {}}})
-		return err == nil && c.Leader(topic, 0) == replicas[0]
+func (p placed) moveLeader(topic string, replicas ...int32) {
+	admin := kadm.NewClient(p.Client())
+	_, err := admin.AlterPartitionAssignments(p.t.Context(), kadm.AlterPartitionAssignmentsReq{topic: {0: replicas}})
+	require.NoError(p.t, err)
+	kit.Eventually(p.t, kit.ClusterTimeout, "the first replica leads", func() bool {
+		_, err := admin.ElectLeaders(p.t.Context(), kadm.ElectPreferredReplica, kadm.TopicsSet{topic: {0: {}}})
+		return err == nil && p.Leader(topic, 0) == replicas[0]
 	})
 }
 

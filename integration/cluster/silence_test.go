@@ -15,26 +15,26 @@ import (
 )
 
 // untilReplaced returns how long it takes until the next node accepts acks=all for a victim's topic.
-func (c *halfBroken) untilReplaced(victim int32) time.Duration {
+func (h *halfBroken) untilReplaced(victim int32) time.Duration {
 	began := time.Now()
-	for soleErrorCode(c.call(victim%3+1, produceOfValue(fmt.Sprint("t", victim), -1, "v"))) != 0 && time.Since(began) < time.Minute {
+	for soleErrorCode(h.call(victim%3+1, produceOfValue(fmt.Sprint("t", victim), -1, "v"))) != 0 && time.Since(began) < time.Minute {
 		time.Sleep(50 * time.Millisecond)
 	}
-	c.t.Logf("replaced after %v", time.Since(began))
+	h.t.Logf("replaced after %v", time.Since(began))
 	return time.Since(began)
 }
 
-func (c *halfBroken) requireDeposed(id int32) {
-	require.Equal(c.t, kerr.NotLeaderForPartition.Code, soleErrorCode(c.call(id, produceOfValue(fmt.Sprint("t", id), 1, "stale"))))
-	require.ErrorIs(c.t, c.fetchCode(id, fmt.Sprint("t", id), 0), kerr.NotLeaderForPartition)
+func (h *halfBroken) requireDeposed(id int32) {
+	require.Equal(h.t, kerr.NotLeaderForPartition.Code, soleErrorCode(h.call(id, produceOfValue(fmt.Sprint("t", id), 1, "stale"))))
+	require.ErrorIs(h.t, h.fetchCode(id, fmt.Sprint("t", id), 0), kerr.NotLeaderForPartition)
 }
 
 // requireNoneWasFenced relies on the leader epoch of an unreplicated partition, which rises when its broker is fenced.
-func (c *halfBroken) requireNoneWasFenced() {
+func (h *halfBroken) requireNoneWasFenced() {
 	synctest.Wait()
-	require.Contains(c.t, c.shape(2), "leaders [1 2 3], 9 in sync")
-	for topic := range c.nodes[1].Image().Topics() {
-		require.Zero(c.t, topic.Partitions[0].LeaderEpoch, topic.Name)
+	require.Contains(h.t, h.shape(2), "leaders [1 2 3], 9 in sync")
+	for topic := range h.nodes[1].Image().Topics() {
+		require.Zero(h.t, topic.Partitions[0].LeaderEpoch, topic.Name)
 	}
 }
 
@@ -115,17 +115,17 @@ func TestControllerThatOneBrokerCannotDialResignsInTime(t *testing.T) {
 }
 
 // requireLeadsFor asks each broker for its own topic, over connections that were opened before the fault.
-func (c *halfBroken) requireLeadsFor(lasts time.Duration, fault func(), ids ...int32) {
+func (h *halfBroken) requireLeadsFor(lasts time.Duration, fault func(), ids ...int32) {
 	sockets := map[int32]*kit.Raw{}
 	for _, id := range ids {
-		sockets[id] = c.connect(id)
+		sockets[id] = h.connect(id)
 		defer sockets[id].Close()
 	}
 	fault()
 	for began := time.Now(); time.Since(began) < lasts; time.Sleep(100 * time.Millisecond) {
 		for id, socket := range sockets {
 			code := soleErrorCode(socket.Call(produceOfValue(fmt.Sprint("t", id), 1, "v")))
-			require.Zero(c.t, code, "broker %d after %v", id, time.Since(began))
+			require.Zero(h.t, code, "broker %d after %v", id, time.Since(began))
 		}
 	}
 }
@@ -200,8 +200,8 @@ func TestLossOfTheLargestZone(t *testing.T) {
 }
 
 // isActive reports whether a broker is neither fenced nor sidelined in the image of node 2.
-func (c *halfBroken) isActive(id int32) bool {
-	b, _ := c.nodes[1].Image().Broker(cluster.BrokerID(id))
+func (h *halfBroken) isActive(id int32) bool {
+	b, _ := h.nodes[1].Image().Broker(cluster.BrokerID(id))
 	return b.Active()
 }
 

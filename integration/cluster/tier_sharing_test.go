@@ -11,28 +11,28 @@ import (
 	"strandline/integration/kit"
 )
 
-func (c *tiered) requireRefused(node int32, url string, code int) {
-	c.t.Helper()
-	s := c.Node(node)
+func (ti *tiered) requireRefused(node int32, url string, code int) {
+	ti.t.Helper()
+	s := ti.Node(node)
 	s.Set("remote.store.url", url)
 	s.Spawn()
-	require.Equal(c.t, code, s.Wait(kit.ClusterTimeout))
-	require.Contains(c.t, s.Log(), "tier move")
+	require.Equal(ti.t, code, s.Wait(kit.ClusterTimeout))
+	require.Contains(ti.t, s.Log(), "tier move")
 }
 
-func (c *tiered) startOn(url string) {
-	c.t.Helper()
-	for _, s := range c.Nodes {
+func (ti *tiered) startOn(url string) {
+	ti.t.Helper()
+	for _, s := range ti.Nodes {
 		s.Set("remote.store.url", url)
 	}
-	c.Start()
+	ti.Start()
 }
 
-func (c *tiered) copyTier(from string) (to string) {
-	c.t.Helper()
-	to = "file://" + c.t.TempDir()
-	_, stderr, code := c.Node(1).CLI("", "tier", "move", from, to)
-	require.Zero(c.t, code, stderr)
+func (ti *tiered) copyTier(from string) (to string) {
+	ti.t.Helper()
+	to = "file://" + ti.t.TempDir()
+	_, stderr, code := ti.Node(1).CLI("", "tier", "move", from, to)
+	require.Zero(ti.t, code, stderr)
 	return to
 }
 

@@ -53,39 +53,39 @@ func tierFolder(dir string) map[string]string {
 	return map[string]string{"remote.store.url": "file://" + dir}
 }
 
-func (c *tiered) write(partition int32, batches int) {
+func (ti *tiered) write(partition int32, batches int) {
 	for range batches {
-		values := kit.Numbered(strconv.Itoa(len(c.values[partition]))+strings.Repeat("x", c.size), tierBatch)
-		c.Write(tierTopic, partition, values...)
-		c.values[partition] = append(c.values[partition], values...)
+		values := kit.Numbered(strconv.Itoa(len(ti.values[partition]))+strings.Repeat("x", ti.size), tierBatch)
+		ti.Write(tierTopic, partition, values...)
+		ti.values[partition] = append(ti.values[partition], values...)
 	}
 }
 
-func (c *tiered) requireAllReadable() {
-	c.t.Helper()
-	for partition, want := range c.values {
-		require.True(c.t, slices.Equal(want, c.Read(tierTopic, partition, len(want))), "partition %d", partition)
+func (ti *tiered) requireAllReadable() {
+	ti.t.Helper()
+	for partition, want := range ti.values {
+		require.True(ti.t, slices.Equal(want, ti.Read(tierTopic, partition, len(want))), "partition %d", partition)
 	}
 }
 
 // assign gives a partition these replicas and makes the first one its leader.
-func (c *tiered) assign(partition int32, replicas ...int32) {
-	c.t.Helper()
-	moved, err := c.admin.AlterPartitionAssignments(c.t.Context(), kadm.AlterPartitionAssignmentsReq{tierTopic: {partition: replicas}})
-	require.NoError(c.t, err)
-	require.NoError(c.t, moved.Error())
-	c.Await("the partition has moved", func(m *kmsg.MetadataResponse) bool {
+func (ti *tiered) assign(partition int32, replicas ...int32) {
+	ti.t.Helper()
+	moved, err := ti.admin.AlterPartitionAssignments(ti.t.Context(), kadm.AlterPartitionAssignmentsReq{tierTopic: {partition: replicas}})
+	require.NoError(ti.t, err)
+	require.NoError(ti.t, moved.Error())
+	ti.Await("the partition has moved", func(m *kmsg.MetadataResponse) bool {
 		p := kit.PartitionsOf(m, tierTopic)[partition]
 		if p.Leader != replicas[0] {
-			_, _ = c.admin.ElectLeaders(c.t.Context(), kadm.ElectPreferredReplica, kadm.TopicsSet{tierTopic: {partition: {}}})
+			_, _ = ti.admin.ElectLeaders(ti.t.Context(), kadm.ElectPreferredReplica, kadm.TopicsSet{tierTopic: {partition: {}}})
 		}
 		return p.Leader == replicas[0] && slices.Equal(p.Replicas, replicas) && len(p.ISR) == len(replicas)
 	})
 }
 
 // localBases returns the base offsets of a replica's segment files, in order.
-func (c *tiered) localBases(node, partition int32) (bases []int64) {
-	entries, _ := os.ReadDir(filepath.Join(c.Node(node).Dir, "logs", tierTopic+"-"+strconv.Itoa(int(partition))))
+func (ti *tiered) localBases(node, partition int32) (bases []int64) {
+	entries, _ := os.ReadDir(filepath.Join(ti.Node(node).Dir, "logs", tierTopic+"-"+strconv.Itoa(int(partition))))
 	for _, e := range entries {
 		if base, err := strconv.ParseInt(strings.TrimSuffix(e.Name(), ".log"), 10, 64); err == nil {
 			bases = append(bases, base)
@@ -96,12 +96,12 @@ func (c *tiered) localBases(node, partition int32) (bases []int64) {
 
 // awaitTrimmed waits until the nodes keep only their active segments, and at most one
 // that reaches past the tier's end.
-func (c *tiered) awaitTrimmed(nodes ...int32) {
-	c.t.Helper()
-	for partition := range c.values {
-		kit.Eventually(c.t, kit.ClusterTimeout, "every replica has dropped what the tier holds", func() bool {
+func (ti *tiered) awaitTrimmed(nodes ...int32) {
+	ti.t.Helper()
+	for partition := range ti.values {
+		kit.Eventually(ti.t, kit.ClusterTimeout, "every replica has dropped what the tier holds", func() bool {
 			return !slices.ContainsFunc(nodes, func(node int32) bool {
-				bases := c.localBases(node, partition)
+				bases := ti.localBases(node, partition)
 				return len(bases) == 0 || len(bases) > 2 || bases[0] == 0
 			})
 		})
@@ -109,10 +109,10 @@ func (c *tiered) awaitTrimmed(nodes ...int32) {
 }
 
 // remoteEnds checks that the live segments touch, and returns where each partition's end.
-func (c *tiered) remoteEnds(node int32) map[int32]int64 {
-	c.t.Helper()
-	out, stderr, code := c.Node(node).CLI("", "tier", "ls", tierTopic, "-o", "json")
-	require.Zero(c.t, code, stderr)
+func (ti *tiered) remoteEnds(node int32) map[int32]int64 {
+	ti.t.Helper()
+	out, stderr, code := ti.Node(node).CLI("", "tier", "ls", tierTopic, "-o", "json")
+	require.Zero(ti.t, code, stderr)
 	ends := map[int32]int64{}
 	for line := range strings.Lines(out) {
 		var s struct {
@@ -120,9 +120,9 @@ func (c *tiered) remoteEnds(node int32) map[int32]int64 {
 			BaseOffset, LastOffset int64
 			State                  string
 		}
-		require.NoError(c.t, json.Unmarshal([]byte(line), &s))
+		require.NoError(ti.t, json.Unmarshal([]byte(line), &s))
 		if s.State == "live" {
-			require.Equal(c.t, ends[s.Partition], s.BaseOffset, out)
+			require.Equal(ti.t, ends[s.Partition], s.BaseOffset, out)
 			ends[s.Partition] = s.LastOffset + 1
 		}
 	}

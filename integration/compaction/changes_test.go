@@ -44,13 +44,13 @@ func client(t *testing.T, addr string, opts ...kgo.Opt) *kgo.Client {
 
 // produce writes, with one codec and producer id after the other, to some keys much
 // more often than to others, until ctx ends.
-func (w *twin) produce(ctx context.Context, r *rand.Rand) {
+func (tw *twin) produce(ctx context.Context, r *rand.Rand) {
 	keys := rand.NewZipf(r, 1.2, 1, 3000)
 	codecs := []kgo.CompressionCodec{kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression()}
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
 	for ctx.Err() == nil {
-		cl := client(w.t, w.addr, kgo.DefaultProduceTopic(w.topic), kgo.ProducerBatchCompression(codecs[r.IntN(len(codecs))]), kgo.ProducerBatchMaxBytes(9000))
+		cl := client(tw.t, tw.addr, kgo.DefaultProduceTopic(tw.topic), kgo.ProducerBatchCompression(codecs[r.IntN(len(codecs))]), kgo.ProducerBatchMaxBytes(9000))
 		for n := 0; n < 50 && ctx.Err() == nil; n++ {
 			<-tick.C
 			var records []*kgo.Record
@@ -69,42 +69,42 @@ func (w *twin) produce(ctx context.Context, r *rand.Rand) {
 			}
 			for _, res := range cl.ProduceSync(context.Background(), records...) {
 				if res.Err != nil {
-					w.t.Errorf("%s: %v", w.topic, res.Err)
+					tw.t.Errorf("%s: %v", tw.topic, res.Err)
 					return
 				}
-				w.acknowledged(res.Record)
+				tw.acknowledged(res.Record)
 			}
 		}
 		cl.Close()
 	}
 }
 
-func (w *twin) acknowledged(r *kgo.Record) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
+func (tw *twin) acknowledged(r *kgo.Record) {
+	tw.mu.Lock()
+	defer tw.mu.Unlock()
 	same := recordbatch.Record{Offset: 0, Timestamp: r.Timestamp.UnixMilli(), Key: r.Key, Value: r.Value}
 	for _, h := range r.Headers {
 		same.Headers = append(same.Headers, recordbatch.Header{Key: h.Key, Value: h.Value})
 	}
-	w.records[r.Offset] = line(same)
-	w.latest[string(r.Key)] = max(r.Offset, w.latest[string(r.Key)])
-	w.deleted[r.Offset] = r.Value == nil
-	w.end = max(w.end, r.Offset+1)
+	tw.records[r.Offset] = line(same)
+	tw.latest[string(r.Key)] = max(r.Offset, tw.latest[string(r.Key)])
+	tw.deleted[r.Offset] = r.Value == nil
+	tw.end = max(tw.end, r.Offset+1)
 }
 
 // check reads from an offset on and compares. quiet means that no producer is
 // running.
-func (w *twin) check(from int64, quiet bool, when string) {
-	w.t.Helper()
-	w.mu.Lock()
-	low := w.end
-	w.mu.Unlock()
-	from = max(from, w.start)
+func (tw *twin) check(from int64, quiet bool, when string) {
+	tw.t.Helper()
+	tw.mu.Lock()
+	low := tw.end
+	tw.mu.Unlock()
+	from = max(from, tw.start)
 	got := map[int64]string{}
 	end := from
-	for _, b := range (at{w.t, w.addr}).batches(w.topic, from) {
+	for _, b := range (at{tw.t, tw.addr}).batches(tw.topic, from) {
 		for r, err := range new(recordbatch.Decoder).Records(b) {
-			require.NoError(w.t, err)
+			require.NoError(tw.t, err)
 			if int64(r.Offset) >= from {
 				offset := int64(r.Offset)
 				r.Offset = 0
@@ -113,30 +113,30 @@ func (w *twin) check(from int64, quiet bool, when string) {
 		}
 		end = int64(b.NextOffset())
 	}
-	require.GreaterOrEqual(w.t, end, low, "%s, %s: the end of the log", w.topic, when)
-	w.mu.Lock()
-	defer w.mu.Unlock()
+	require.GreaterOrEqual(tw.t, end, low, "%s, %s: the end of the log", tw.topic, when)
+	tw.mu.Lock()
+	defer tw.mu.Unlock()
 	for offset, record := range got {
-		want, acked := w.records[offset]
-		require.True(w.t, acked || !quiet, "%s, %s: nobody wrote %d, %s", w.topic, when, offset, record)
-		require.True(w.t, !acked || record == want, "%s, %s: at %d %s, was %s", w.topic, when, offset, record, want)
+		want, acked := tw.records[offset]
+		require.True(tw.t, acked || !quiet, "%s, %s: nobody wrote %d, %s", tw.topic, when, offset, record)
+		require.True(tw.t, !acked || record == want, "%s, %s: at %d %s, was %s", tw.topic, when, offset, record, want)
 	}
-	for key, offset := range w.latest {
-		if offset < from || offset >= end || w.deleted[offset] {
+	for key, offset := range tw.latest {
+		if offset < from || offset >= end || tw.deleted[offset] {
 			continue
 		}
 		_, there := got[offset]
-		require.True(w.t, there, "%s, %s: %d, the latest of %s", w.topic, when, offset, key)
+		require.True(tw.t, there, "%s, %s: %d, the latest of %s", tw.topic, when, offset, key)
 	}
 }
 
 // deletedKeysStay reads what a reader from the start makes of the keys.
-func (w *twin) deletedKeysStay(when string) {
-	w.t.Helper()
+func (tw *twin) deletedKeysStay(when string) {
+	tw.t.Helper()
 	values := map[string]int64{}
-	for _, b := range (at{w.t, w.addr}).batches(w.topic, w.start) {
+	for _, b := range (at{tw.t, tw.addr}).batches(tw.topic, tw.start) {
 		for r, err := range new(recordbatch.Decoder).Records(b) {
-			require.NoError(w.t, err)
+			require.NoError(tw.t, err)
 			values[string(r.Key)] = int64(r.Offset)
 			if r.Value == nil {
 				delete(values, string(r.Key))
@@ -144,7 +144,7 @@ func (w *twin) deletedKeysStay(when string) {
 		}
 	}
 	for key, offset := range values {
-		require.Equal(w.t, w.latest[key], offset, "%s, %s: %s", w.topic, when, key)
+		require.Equal(tw.t, tw.latest[key], offset, "%s, %s: %s", tw.topic, when, key)
 	}
 }
 

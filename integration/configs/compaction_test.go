@@ -13,24 +13,24 @@ import (
 
 // compacted makes a topic that is compacted at once, unless the settings say
 // otherwise, each record in a segment of its own.
-func (n *running) compacted(configs ...string) string {
-	n.t.Helper()
-	return n.create(1, append([]string{"cleanup.policy=compact", "internal.segment.bytes=200", "file.delete.delay.ms=0"}, configs...)...)
+func (ru *running) compacted(configs ...string) string {
+	ru.t.Helper()
+	return ru.create(1, append([]string{"cleanup.policy=compact", "internal.segment.bytes=200", "file.delete.delay.ms=0"}, configs...)...)
 }
 
 // left is how many records a topic has left, and how many of them are tombstones.
-func (n *running) left(topic string) (records, tombstones int) {
-	n.t.Helper()
-	for offset, end := int64(0), n.lookup(topic, 0, -1).Offset; offset < end; {
-		data := n.fetch(topic, offset, 1<<20)
-		require.NotEmpty(n.t, data)
+func (ru *running) left(topic string) (records, tombstones int) {
+	ru.t.Helper()
+	for offset, end := int64(0), ru.lookup(topic, 0, -1).Offset; offset < end; {
+		data := ru.fetch(topic, offset, 1<<20)
+		require.NotEmpty(ru.t, data)
 		for len(data) > 0 {
 			b, rest, err := recordbatch.First(data)
 			if err != nil {
 				break // cut off by the fetch's limit
 			}
 			for k, err := range new(recordbatch.Decoder).Keys(b) {
-				require.NoError(n.t, err)
+				require.NoError(ru.t, err)
 				records++
 				if k.Tombstone {
 					tombstones++
@@ -44,25 +44,25 @@ func (n *running) left(topic string) (records, tombstones int) {
 
 // cleaned returns once the cleaner has looked at every partition since it was
 // called: another topic is compacted twice.
-func (n *running) cleaned() {
-	n.t.Helper()
-	topic := n.compacted("min.cleanable.dirty.ratio=0.01", "min.compaction.lag.ms=0")
+func (ru *running) cleaned() {
+	ru.t.Helper()
+	topic := ru.compacted("min.cleanable.dirty.ratio=0.01", "min.compaction.lag.ms=0")
 	for range 2 {
-		n.write(topic, 10, 100, time.Now())
-		n.isCompacted(topic)
+		ru.write(topic, 10, 100, time.Now())
+		ru.isCompacted(topic)
 	}
 }
 
-func (n *running) isCompacted(topic string) {
-	n.t.Helper()
-	n.eventually("the log is compacted", func() bool { records, _ := n.left(topic); return records < 5 })
+func (ru *running) isCompacted(topic string) {
+	ru.t.Helper()
+	ru.eventually("the log is compacted", func() bool { records, _ := ru.left(topic); return records < 5 })
 }
 
-func (n *running) isNotCompacted(topic string, records int) {
-	n.t.Helper()
-	n.cleaned()
-	got, _ := n.left(topic)
-	require.Equal(n.t, records, got)
+func (ru *running) isNotCompacted(topic string, records int) {
+	ru.t.Helper()
+	ru.cleaned()
+	got, _ := ru.left(topic)
+	require.Equal(ru.t, records, got)
 }
 
 func dirtyRatio(w way) {

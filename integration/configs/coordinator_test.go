@@ -75,13 +75,13 @@ func coordinating(t *testing.T, settings ...string) *running {
 	return n
 }
 
-func (n *running) findTxnCoordinator() int16 {
-	return ask[*kmsg.FindCoordinatorResponse](n, &kmsg.FindCoordinatorRequest{Version: 3, CoordinatorType: 1, CoordinatorKey: "x"}).ErrorCode
+func (ru *running) findTxnCoordinator() int16 {
+	return ask[*kmsg.FindCoordinatorResponse](ru, &kmsg.FindCoordinatorRequest{Version: 3, CoordinatorType: 1, CoordinatorKey: "x"}).ErrorCode
 }
 
-func (n *running) initTxn(timeoutMs int32) (resp *kmsg.InitProducerIDResponse) {
-	n.eventually("the coordinator answers", func() bool {
-		resp = ask[*kmsg.InitProducerIDResponse](n, &kmsg.InitProducerIDRequest{TransactionalID: kmsg.StringPtr("x"), TransactionTimeoutMillis: timeoutMs})
+func (ru *running) initTxn(timeoutMs int32) (resp *kmsg.InitProducerIDResponse) {
+	ru.eventually("the coordinator answers", func() bool {
+		resp = ask[*kmsg.InitProducerIDResponse](ru, &kmsg.InitProducerIDRequest{TransactionalID: kmsg.StringPtr("x"), TransactionTimeoutMillis: timeoutMs})
 		return !kerr.IsRetriable(kerr.ErrorForCode(resp.ErrorCode))
 	})
 	return resp

@@ -142,66 +142,66 @@ func withGroups(t *testing.T, settings ...string) *running {
 	return n
 }
 
-func (n *running) coordinated() {
-	n.t.Helper()
-	kit.Eventually(n.t, waitTimeout, "the coordinators are ready", func() bool {
+func (ru *running) coordinated() {
+	ru.t.Helper()
+	kit.Eventually(ru.t, waitTimeout, "the coordinators are ready", func() bool {
 		req := kmsg.NewPtrFindCoordinatorRequest()
 		req.Version, req.CoordinatorKeys = 4, []string{"g"}
-		return ask[*kmsg.FindCoordinatorResponse](n, req).Coordinators[0].ErrorCode == 0 &&
-			ask[*kmsg.ListGroupsResponse](n, kmsg.NewPtrListGroupsRequest()).ErrorCode == 0 && n.committed("g", "t") == -1
+		return ask[*kmsg.FindCoordinatorResponse](ru, req).Coordinators[0].ErrorCode == 0 &&
+			ask[*kmsg.ListGroupsResponse](ru, kmsg.NewPtrListGroupsRequest()).ErrorCode == 0 && ru.committed("g", "t") == -1
 	})
 }
 
 // committed is a group's offset of a topic's first partition: -1 for none, -2
 // where it is not told.
-func (n *running) committed(group, topic string) int64 {
-	n.t.Helper()
+func (ru *running) committed(group, topic string) int64 {
+	ru.t.Helper()
 	req := kmsg.NewPtrOffsetFetchRequest()
 	req.Version, req.Group = 7, group
 	req.Topics = []kmsg.OffsetFetchRequestTopic{{Topic: topic, Partitions: []int32{0}}}
-	resp := ask[*kmsg.OffsetFetchResponse](n, req)
+	resp := ask[*kmsg.OffsetFetchResponse](ru, req)
 	if resp.ErrorCode != 0 {
 		return -2
 	}
 	return resp.Topics[0].Partitions[0].Offset
 }
 
-func (n *running) commitOffset(group, topic, metadata string) int16 {
-	n.t.Helper()
+func (ru *running) commitOffset(group, topic, metadata string) int16 {
+	ru.t.Helper()
 	req := kmsg.NewPtrOffsetCommitRequest()
 	req.Version, req.Group, req.Generation = 8, group, -1
 	p := kmsg.NewOffsetCommitRequestTopicPartition()
 	p.Offset, p.Metadata = 5, &metadata
 	req.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: topic, Partitions: []kmsg.OffsetCommitRequestTopicPartition{p}}}
-	return ask[*kmsg.OffsetCommitResponse](n, req).Topics[0].Partitions[0].ErrorCode
+	return ask[*kmsg.OffsetCommitResponse](ru, req).Topics[0].Partitions[0].ErrorCode
 }
 
 // join makes a static member of a classic group.
-func (n *running) join(group, instance string, sessionMs int32) *kmsg.JoinGroupResponse {
-	n.t.Helper()
+func (ru *running) join(group, instance string, sessionMs int32) *kmsg.JoinGroupResponse {
+	ru.t.Helper()
 	req := kmsg.NewPtrJoinGroupRequest()
 	req.Version, req.Group, req.InstanceID, req.ProtocolType = 5, group, &instance, "consumer"
 	req.SessionTimeoutMillis, req.RebalanceTimeoutMillis = sessionMs, 10_000
 	subscription := binary.BigEndian.AppendUint32([]byte{0, 0, 0, 0, 0, 1, 0, 1, 't'}, 1<<32-1)
 	req.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: subscription}}
-	return ask[*kmsg.JoinGroupResponse](n, req)
+	return ask[*kmsg.JoinGroupResponse](ru, req)
 }
 
 // beat is the first heartbeat of a member of a consumer group.
-func (n *running) beat(group, member string) *kmsg.ConsumerGroupHeartbeatResponse {
-	n.t.Helper()
+func (ru *running) beat(group, member string) *kmsg.ConsumerGroupHeartbeatResponse {
+	ru.t.Helper()
 	req := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 	req.Version, req.Group, req.MemberID, req.RebalanceTimeoutMillis = 1, group, member, 10_000
 	req.SubscribedTopicNames, req.Topics = []string{"t"}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
-	return ask[*kmsg.ConsumerGroupHeartbeatResponse](n, req)
+	return ask[*kmsg.ConsumerGroupHeartbeatResponse](ru, req)
 }
 
-func (n *running) consumers(group string) kmsg.ConsumerGroupDescribeResponseGroup {
-	n.t.Helper()
+func (ru *running) consumers(group string) kmsg.ConsumerGroupDescribeResponseGroup {
+	ru.t.Helper()
 	req := kmsg.NewPtrConsumerGroupDescribeRequest()
 	req.Groups = []string{group}
-	g := ask[*kmsg.ConsumerGroupDescribeResponse](n, req).Groups[0]
-	codes(n.t, nil, g.ErrorCode)
+	g := ask[*kmsg.ConsumerGroupDescribeResponse](ru, req).Groups[0]
+	codes(ru.t, nil, g.ErrorCode)
 	return g
 }
 

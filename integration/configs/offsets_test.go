@@ -61,55 +61,55 @@ func grouped(t *testing.T, settings ...string) *running {
 	return n
 }
 
-func (n *running) findCoordinator(group string) error {
-	n.t.Helper()
+func (ru *running) findCoordinator(group string) error {
+	ru.t.Helper()
 	req := kmsg.NewPtrFindCoordinatorRequest()
 	req.Version, req.CoordinatorKeys = 6, []string{group}
-	return kerr.ErrorForCode(ask[*kmsg.FindCoordinatorResponse](n, req).Coordinators[0].ErrorCode)
+	return kerr.ErrorForCode(ask[*kmsg.FindCoordinatorResponse](ru, req).Coordinators[0].ErrorCode)
 }
 
 // commit commits an offset of a group without members, which shares no batch with
 // another.
-func (n *running) commit(group string, offset int) {
-	n.t.Helper()
+func (ru *running) commit(group string, offset int) {
+	ru.t.Helper()
 	topic := kmsg.NewOffsetCommitRequestTopic()
-	topic.Topic = n.anyTopic()
+	topic.Topic = ru.anyTopic()
 	p := kmsg.NewOffsetCommitRequestTopicPartition()
 	p.Offset = int64(offset)
 	topic.Partitions = append(topic.Partitions, p)
 	req := kmsg.NewPtrOffsetCommitRequest()
 	req.Version, req.Group, req.Generation, req.Topics = 8, group, -1, append(req.Topics, topic)
-	kit.Eventually(n.t, waitTimeout, "the offset is committed", func() bool {
-		code := ask[*kmsg.OffsetCommitResponse](n, req).Topics[0].Partitions[0].ErrorCode
+	kit.Eventually(ru.t, waitTimeout, "the offset is committed", func() bool {
+		code := ask[*kmsg.OffsetCommitResponse](ru, req).Topics[0].Partitions[0].ErrorCode
 		return code == 0
 	})
 }
 
 // anyTopic is a topic to commit offsets of.
-func (n *running) anyTopic() string {
-	n.t.Helper()
+func (ru *running) anyTopic() string {
+	ru.t.Helper()
 	const name = "any"
-	if _, ok := n.topicNames()[name]; !ok {
-		require.NoError(n.t, kerr.ErrorForCode(n.tryCreate(name, 1, 1).ErrorCode))
+	if _, ok := ru.topicNames()[name]; !ok {
+		require.NoError(ru.t, kerr.ErrorForCode(ru.tryCreate(name, 1, 1).ErrorCode))
 	}
 	return name
 }
 
-func (n *running) topicNames() map[string]struct{} {
-	n.t.Helper()
+func (ru *running) topicNames() map[string]struct{} {
+	ru.t.Helper()
 	req := kmsg.NewPtrMetadataRequest()
 	req.Version, req.Topics = 12, nil
 	names := map[string]struct{}{}
-	for _, t := range ask[*kmsg.MetadataResponse](n, req).Topics {
+	for _, t := range ask[*kmsg.MetadataResponse](ru, req).Topics {
 		names[*t.Topic] = struct{}{}
 	}
 	return names
 }
 
 // offsetLogs are the folders of the topic of groups, or files in them.
-func (n *running) offsetLogs(pattern string) []string {
-	n.t.Helper()
-	found, err := filepath.Glob(filepath.Join(n.Dir, "*", "__consumer_offsets-*", pattern))
-	require.NoError(n.t, err)
+func (ru *running) offsetLogs(pattern string) []string {
+	ru.t.Helper()
+	found, err := filepath.Glob(filepath.Join(ru.Dir, "*", "__consumer_offsets-*", pattern))
+	require.NoError(ru.t, err)
 	return found
 }

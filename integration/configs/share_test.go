@@ -115,28 +115,28 @@ const (
 	reject  int8 = 3
 )
 
-func (n *running) joinShare(member, topic string) *kmsg.ShareGroupHeartbeatResponse {
-	n.t.Helper()
-	return ask[*kmsg.ShareGroupHeartbeatResponse](n, &kmsg.ShareGroupHeartbeatRequest{
+func (ru *running) joinShare(member, topic string) *kmsg.ShareGroupHeartbeatResponse {
+	ru.t.Helper()
+	return ask[*kmsg.ShareGroupHeartbeatResponse](ru, &kmsg.ShareGroupHeartbeatRequest{
 		Version: 1, GroupID: "g", MemberID: member, SubscribedTopicNames: []string{topic},
 	})
 }
 
-func (n *running) rejectInto(topic string) {
-	n.reject(topic)
-	n.awaitDeadLetter(topic)
+func (ru *running) rejectInto(topic string) {
+	ru.reject(topic)
+	ru.awaitDeadLetter(topic)
 }
 
 // reject rejects a record in a group with that dead-letter topic.
-func (n *running) reject(topic string) {
-	n.mustAlter(ofGroup, "g", "errors.deadletterqueue.topic.name="+topic)
-	w := n.worker(1)
+func (ru *running) reject(topic string) {
+	ru.mustAlter(ofGroup, "g", "errors.deadletterqueue.topic.name="+topic)
+	w := ru.worker(1)
 	w.take()
 	w.fetch(reject)
 }
 
-func (n *running) awaitDeadLetter(topic string) {
-	n.eventually("the dead letter arrives", func() bool { return n.lookup(topic, 0, -1).Offset == 1 })
+func (ru *running) awaitDeadLetter(topic string) {
+	ru.eventually("the dead letter arrives", func() bool { return ru.lookup(topic, 0, -1).Offset == 1 })
 }
 
 // worker is a share session of the group g, on a topic with one partition.
@@ -149,11 +149,11 @@ type worker struct {
 	epoch  int32
 }
 
-func (n *running) worker(records int) *worker {
-	topic := n.create(1)
-	n.write(topic, records, 1, time.Now())
-	n.mustAlter(ofGroup, "g", "share.auto.offset.reset=earliest")
-	return &worker{t: n.t, n: n, conn: kit.Dial(n.t, n.Addr), member: "m", topic: n.joinShare("m", topic).Assignment.TopicPartitions[0].TopicID}
+func (ru *running) worker(records int) *worker {
+	topic := ru.create(1)
+	ru.write(topic, records, 1, time.Now())
+	ru.mustAlter(ofGroup, "g", "share.auto.offset.reset=earliest")
+	return &worker{t: ru.t, n: ru, conn: kit.Dial(ru.t, ru.Addr), member: "m", topic: ru.joinShare("m", topic).Assignment.TopicPartitions[0].TopicID}
 }
 
 // fetch acknowledges offset 0 if a type is given, and fetches.

@@ -155,12 +155,12 @@ func store(t *testing.T, m *kit.MinIO, set map[string]string) *recorded {
 
 // remote writes to a tiered topic until its start has left the disk, and reads
 // that.
-func (n *running) remote() {
-	n.t.Helper()
-	topic := n.create(1, "remote.storage.enable=true", "internal.segment.bytes=400000", "local.retention.bytes=1", "file.delete.delay.ms=0")
-	n.write(topic, 45, 20_000, time.Now())
-	n.eventually("the start is in the tier alone", func() bool { return n.localStart(topic) > 0 })
-	n.eventually("it is read", func() bool { return len(n.fetch(topic, 0, 1000)) > 0 })
+func (ru *running) remote() {
+	ru.t.Helper()
+	topic := ru.create(1, "remote.storage.enable=true", "internal.segment.bytes=400000", "local.retention.bytes=1", "file.delete.delay.ms=0")
+	ru.write(topic, 45, 20_000, time.Now())
+	ru.eventually("the start is in the tier alone", func() bool { return ru.localStart(topic) > 0 })
+	ru.eventually("it is read", func() bool { return len(ru.fetch(topic, 0, 1000)) > 0 })
 }
 
 func (r *recorded) saw(t *testing.T, what string, match func(*http.Request) bool) {

@@ -64,10 +64,10 @@ var streamsRows = map[string]func(t *testing.T){
 }
 
 // joinStreams adds a member with a process of its own to the Streams group g, which keeps a store of a topic.
-func (n *running) joinStreams(member, topic string) *kmsg.StreamsGroupHeartbeatResponse {
-	n.t.Helper()
+func (ru *running) joinStreams(member, topic string) *kmsg.StreamsGroupHeartbeatResponse {
+	ru.t.Helper()
 	none := []kmsg.TaskIDs{}
-	return ask[*kmsg.StreamsGroupHeartbeatResponse](n, &kmsg.StreamsGroupHeartbeatRequest{
+	return ask[*kmsg.StreamsGroupHeartbeatResponse](ru, &kmsg.StreamsGroupHeartbeatRequest{
 		Version: 1, Group: "g", MemberID: member, ProcessID: &member, RebalanceTimeoutMillis: 10_000, ActiveTasks: none, StandbyTasks: none, WarmupTasks: none,
 		Topology: &kmsg.StreamsGroupHeartbeatRequestTopology{Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{
 			{SubtopologyID: "0", SourceTopics: []string{topic}, StateChangelogTopics: []kmsg.TopicInfo{{Topic: "g-changelog"}}},
@@ -75,17 +75,17 @@ func (n *running) joinStreams(member, topic string) *kmsg.StreamsGroupHeartbeatR
 	})
 }
 
-func (n *running) streamsStatuses(member string) (details string) {
-	n.t.Helper()
-	resp := n.joinStreams(member, "t")
-	codes(n.t, nil, resp.ErrorCode)
+func (ru *running) streamsStatuses(member string) (details string) {
+	ru.t.Helper()
+	resp := ru.joinStreams(member, "t")
+	codes(ru.t, nil, resp.ErrorCode)
 	for _, s := range resp.Status {
 		details += s.StatusDetail + "\n"
 	}
 	return details
 }
 
-func (n *running) streams() kmsg.StreamsGroupDescribeResponseGroup {
-	n.t.Helper()
-	return ask[*kmsg.StreamsGroupDescribeResponse](n, &kmsg.StreamsGroupDescribeRequest{Groups: []string{"g"}}).Groups[0]
+func (ru *running) streams() kmsg.StreamsGroupDescribeResponseGroup {
+	ru.t.Helper()
+	return ask[*kmsg.StreamsGroupDescribeResponse](ru, &kmsg.StreamsGroupDescribeRequest{Groups: []string{"g"}}).Groups[0]
 }

@@ -182,11 +182,11 @@ func objectsStay(setting string) func(t *testing.T) {
 }
 
 // onlyRemote is a topic whose first segments are in the tier alone.
-func (n *running) onlyRemote(count, size int) string {
-	n.t.Helper()
-	topic := n.create(1, "remote.storage.enable=true", fmt.Sprint("internal.segment.bytes=", count*size/2+200), "local.retention.bytes=1", "local.retention.ms=-2")
-	n.write(topic, count, size, time.Now())
-	n.eventually("the local copy of some goes", func() bool { return n.localStart(topic) > 0 })
+func (ru *running) onlyRemote(count, size int) string {
+	ru.t.Helper()
+	topic := ru.create(1, "remote.storage.enable=true", fmt.Sprint("internal.segment.bytes=", count*size/2+200), "local.retention.bytes=1", "local.retention.ms=-2")
+	ru.write(topic, count, size, time.Now())
+	ru.eventually("the local copy of some goes", func() bool { return ru.localStart(topic) > 0 })
 	return topic
 }
 

@@ -97,34 +97,34 @@ func withTLS(t *testing.T, settings ...string) secured {
 	return n
 }
 
-func (n secured) state() tls.ConnectionState {
-	c, err := tls.Dial("tcp", n.tlsAddr, n.ca.Client())
-	require.NoError(n.t, err)
+func (s secured) state() tls.ConnectionState {
+	c, err := tls.Dial("tcp", s.tlsAddr, s.ca.Client())
+	require.NoError(s.t, err)
 	defer c.Close()
 	return c.ConnectionState()
 }
 
-func (n secured) serves(c kit.Certificate) bool {
-	return n.state().PeerCertificates[0].Equal(c.TLS.Leaf)
+func (s secured) serves(c kit.Certificate) bool {
+	return s.state().PeerCertificates[0].Equal(c.TLS.Leaf)
 }
 
-func (n secured) call(own ...kit.Certificate) error {
-	c, err := tls.Dial("tcp", n.tlsAddr, n.ca.Client(own...))
+func (s secured) call(own ...kit.Certificate) error {
+	c, err := tls.Dial("tcp", s.tlsAddr, s.ca.Client(own...))
 	if err == nil {
-		_, err = kit.NewRaw(n.t, c).Try(&kmsg.MetadataRequest{Version: 9})
+		_, err = kit.NewRaw(s.t, c).Try(&kmsg.MetadataRequest{Version: 9})
 	}
 	return err
 }
 
-func (n secured) logs(text string) {
-	n.t.Helper()
-	n.eventually("the log says: "+text, func() bool { return strings.Contains(n.Log(), text) })
+func (s secured) logs(text string) {
+	s.t.Helper()
+	s.eventually("the log says: "+text, func() bool { return strings.Contains(s.Log(), text) })
 }
 
 // beside writes a key store into the directory of the static one.
-func (n secured) beside(c kit.Certificate) string {
-	name := filepath.Join(filepath.Dir(n.own.File), "next.pem")
-	require.NoError(n.t, os.WriteFile(name, c.KeyStore(), 0o600))
+func (s secured) beside(c kit.Certificate) string {
+	name := filepath.Join(filepath.Dir(s.own.File), "next.pem")
+	require.NoError(s.t, os.WriteFile(name, c.KeyStore(), 0o600))
 	return name
 }
 

@@ -216,9 +216,9 @@ func fileDeleteDelay(w way) {
 }
 
 // recovered returns a partition's recovery point.
-func (n *running) recovered(topic string) int64 {
-	n.t.Helper()
-	b, err := os.ReadFile(filepath.Join(n.Dir, "logs", "recovery-point-offset-checkpoint"))
+func (ru *running) recovered(topic string) int64 {
+	ru.t.Helper()
+	b, err := os.ReadFile(filepath.Join(ru.Dir, "logs", "recovery-point-offset-checkpoint"))
 	if err != nil {
 		return 0 // not written yet
 	}

@@ -99,26 +99,26 @@ func browse(t testing.TB, node *kit.Server) *tab {
 	return b
 }
 
-func (b *tab) watch(event any) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
+func (ta *tab) watch(event any) {
+	ta.mu.Lock()
+	defer ta.mu.Unlock()
 	switch e := event.(type) {
 	case *runtime.EventExceptionThrown:
-		b.faults = append(b.faults, "script error: "+quoted(e.ExceptionDetails))
+		ta.faults = append(ta.faults, "script error: "+quoted(e.ExceptionDetails))
 	case *runtime.EventConsoleAPICalled:
 		if e.Type == "error" {
-			b.faults = append(b.faults, "console.error: "+quoted(e.Args))
+			ta.faults = append(ta.faults, "console.error: "+quoted(e.Args))
 		}
 	case *page.EventJavascriptDialogOpening:
-		b.faults = append(b.faults, "dialog: "+e.Message)
-		go func() { _, _ = chromedp.Call(b.ctx, page.HandleJavaScriptDialog, page.HandleJavaScriptDialogParams{}) }()
+		ta.faults = append(ta.faults, "dialog: "+e.Message)
+		go func() { _, _ = chromedp.Call(ta.ctx, page.HandleJavaScriptDialog, page.HandleJavaScriptDialogParams{}) }()
 	}
 }
 
-func (b *tab) takeFaults() (faults []string) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	faults, b.faults = b.faults, nil
+func (ta *tab) takeFaults() (faults []string) {
+	ta.mu.Lock()
+	defer ta.mu.Unlock()
+	faults, ta.faults = ta.faults, nil
 	return faults
 }
 
@@ -148,60 +148,60 @@ func eval[T any](b *tab, expression string) T {
 }
 
 // until polls, and shows the page if it waits in vain.
-func (b *tab) until(what string, done func() bool) {
-	b.t.Helper()
+func (ta *tab) until(what string, done func() bool) {
+	ta.t.Helper()
 	reached := false
 	defer func() {
 		if !reached {
-			text, _ := try(b, chromedp.Evaluate[string](`location.href + '\n' + document.body.innerText`))
-			b.t.Logf("the page: %.6000s", text)
+			text, _ := try(ta, chromedp.Evaluate[string](`location.href + '\n' + document.body.innerText`))
+			ta.t.Logf("the page: %.6000s", text)
 		}
 	}()
-	kit.Eventually(b.t, waitTimeout, what, done)
+	kit.Eventually(ta.t, waitTimeout, what, done)
 	reached = true
 }
 
 // holds is false also while one page replaces another.
-func (b *tab) holds(condition string) bool {
-	ok, err := try(b, chromedp.Evaluate[bool]("Boolean("+condition+")"))
+func (ta *tab) holds(condition string) bool {
+	ok, err := try(ta, chromedp.Evaluate[bool]("Boolean("+condition+")"))
 	return ok && err == nil
 }
 
 // Await waits until a JavaScript condition holds.
-func (b *tab) Await(condition string) {
-	b.t.Helper()
-	b.until(condition, func() bool { return b.holds(condition) })
+func (ta *tab) Await(condition string) {
+	ta.t.Helper()
+	ta.until(condition, func() bool { return ta.holds(condition) })
 }
 
 // Open loads a path, and returns the HTTP status.
-func (b *tab) Open(path string) int {
-	b.t.Helper()
-	b.Navigating(func() { run(b, chromedp.Navigate(b.base+path)) })
-	return b.Status()
+func (ta *tab) Open(path string) int {
+	ta.t.Helper()
+	ta.Navigating(func() { run(ta, chromedp.Navigate(ta.base+path)) })
+	return ta.Status()
 }
 
 // Status returns the HTTP status of the present page.
-func (b *tab) Status() int {
-	b.t.Helper()
-	return eval[int](b, `performance.getEntriesByType('navigation')[0].responseStatus`)
+func (ta *tab) Status() int {
+	ta.t.Helper()
+	return eval[int](ta, `performance.getEntriesByType('navigation')[0].responseStatus`)
 }
 
 // Navigating waits for the page that act leads to.
-func (b *tab) Navigating(act func()) {
-	b.t.Helper()
-	eval[bool](b, `document.left = true`)
+func (ta *tab) Navigating(act func()) {
+	ta.t.Helper()
+	eval[bool](ta, `document.left = true`)
 	act()
-	b.Await(`!document.left && document.readyState === 'complete'`)
+	ta.Await(`!document.left && document.readyState === 'complete'`)
 }
 
 // LogIn logs in to the secured cluster.
-func (b *tab) LogIn(user string) {
-	b.t.Helper()
-	b.Open("/")
-	b.Fill("[name=user]", user)
-	b.Fill("[name=password]", password)
-	b.Follow("main form button")
-	b.See(".visitor", user)
+func (ta *tab) LogIn(user string) {
+	ta.t.Helper()
+	ta.Open("/")
+	ta.Fill("[name=user]", user)
+	ta.Fill("[name=password]", password)
+	ta.Follow("main form button")
+	ta.See(".visitor", user)
 }
 
 // element is the JavaScript for the first visible match that holds the texts.
@@ -211,29 +211,29 @@ func element(selector string, texts []string) string {
 
 // Click waits for an enabled element that holds the texts, and clicks it. A mouse event could
 // miss, because live parts move the page.
-func (b *tab) Click(selector string, texts ...string) {
-	b.t.Helper()
-	b.Await(`(e => e && !e.disabled && (e.focus(), e.dispatchEvent(new MouseEvent('click', {bubbles: true, cancelable: true})), true))(` + element(selector, texts) + `)`)
+func (ta *tab) Click(selector string, texts ...string) {
+	ta.t.Helper()
+	ta.Await(`(e => e && !e.disabled && (e.focus(), e.dispatchEvent(new MouseEvent('click', {bubbles: true, cancelable: true})), true))(` + element(selector, texts) + `)`)
 }
 
 // Follow clicks a link or a form's button, and waits for the next page.
-func (b *tab) Follow(selector string, texts ...string) {
-	b.t.Helper()
-	b.Navigating(func() { b.Click(selector, texts...) })
+func (ta *tab) Follow(selector string, texts ...string) {
+	ta.t.Helper()
+	ta.Navigating(func() { ta.Click(selector, texts...) })
 }
 
 // Fill focuses a field, and replaces its value.
-func (b *tab) Fill(selector, value string) {
-	b.t.Helper()
-	b.Await(element(selector, nil))
-	eval[bool](b, fmt.Sprintf(`(e => { e.focus(); e.value = %s; ['input', 'change'].forEach(type => e.dispatchEvent(new Event(type, {bubbles: true}))); return true })(%s)`,
+func (ta *tab) Fill(selector, value string) {
+	ta.t.Helper()
+	ta.Await(element(selector, nil))
+	eval[bool](ta, fmt.Sprintf(`(e => { e.focus(); e.value = %s; ['input', 'change'].forEach(type => e.dispatchEvent(new Event(type, {bubbles: true}))); return true })(%s)`,
 		quoted(value), element(selector, nil)))
 }
 
 // Press types text, or keys of the package kb.
-func (b *tab) Press(keys ...string) {
-	b.t.Helper()
-	run(b, chromedp.KeyEvent(strings.Join(keys, "")))
+func (ta *tab) Press(keys ...string) {
+	ta.t.Helper()
+	run(ta, chromedp.KeyEvent(strings.Join(keys, "")))
 }
 
 func textOf(selector string) string {
@@ -245,63 +245,63 @@ func shows(selector string, texts []string) string {
 }
 
 // See waits until a match is visible, and the matches together hold all texts.
-func (b *tab) See(selector string, texts ...string) {
-	b.t.Helper()
-	b.until(fmt.Sprintf("%s shows %q", selector, texts), func() bool { return b.holds(shows(selector, texts)) })
+func (ta *tab) See(selector string, texts ...string) {
+	ta.t.Helper()
+	ta.until(fmt.Sprintf("%s shows %q", selector, texts), func() bool { return ta.holds(shows(selector, texts)) })
 }
 
 // Reloading is See for a part that is not live.
-func (b *tab) Reloading(selector string, texts ...string) {
-	b.t.Helper()
-	b.until(fmt.Sprintf("%s shows %q", selector, texts), func() bool {
-		if b.holds(shows(selector, texts)) {
+func (ta *tab) Reloading(selector string, texts ...string) {
+	ta.t.Helper()
+	ta.until(fmt.Sprintf("%s shows %q", selector, texts), func() bool {
+		if ta.holds(shows(selector, texts)) {
 			return true
 		}
-		b.Open(b.Location())
+		ta.Open(ta.Location())
 		return false
 	})
 }
 
 // Text returns the text of all matches, a line for each.
-func (b *tab) Text(selector string) string {
-	b.t.Helper()
-	return eval[string](b, textOf(selector))
+func (ta *tab) Text(selector string) string {
+	ta.t.Helper()
+	return eval[string](ta, textOf(selector))
 }
 
-func (b *tab) Count(selector string) int {
-	b.t.Helper()
-	return eval[int](b, `document.querySelectorAll(`+quoted(selector)+`).length`)
+func (ta *tab) Count(selector string) int {
+	ta.t.Helper()
+	return eval[int](ta, `document.querySelectorAll(`+quoted(selector)+`).length`)
 }
 
 // Attr returns an attribute of the first match.
-func (b *tab) Attr(selector, name string) string {
-	b.t.Helper()
-	return eval[string](b, fmt.Sprintf(`document.querySelector(%s).getAttribute(%s) ?? ''`, quoted(selector), quoted(name)))
+func (ta *tab) Attr(selector, name string) string {
+	ta.t.Helper()
+	return eval[string](ta, fmt.Sprintf(`document.querySelector(%s).getAttribute(%s) ?? ''`, quoted(selector), quoted(name)))
 }
 
 // Location returns the path and query of the present page.
-func (b *tab) Location() string {
-	b.t.Helper()
-	return eval[string](b, `location.pathname + location.search`)
+func (ta *tab) Location() string {
+	ta.t.Helper()
+	return eval[string](ta, `location.pathname + location.search`)
 }
 
 // Shoot writes four pictures of the page, if CONSOLE_SCREENSHOTS names a directory.
-func (b *tab) Shoot(name string) {
-	b.t.Helper()
+func (ta *tab) Shoot(name string) {
+	ta.t.Helper()
 	dir := os.Getenv("CONSOLE_SCREENSHOTS")
 	if dir == "" {
 		return
 	}
-	require.NoError(b.t, os.MkdirAll(dir, 0o755))
+	require.NoError(ta.t, os.MkdirAll(dir, 0o755))
 	for _, size := range []string{"narrow", "wide"} {
-		run(b, chromedp.EmulateViewport(map[string]int64{"narrow": narrow, "wide": wide}[size], screenDepth))
-		if b.holds(`document.documentElement.scrollWidth > innerWidth`) {
-			b.t.Logf("%s overflows the %s screen", name, size)
+		run(ta, chromedp.EmulateViewport(map[string]int64{"narrow": narrow, "wide": wide}[size], screenDepth))
+		if ta.holds(`document.documentElement.scrollWidth > innerWidth`) {
+			ta.t.Logf("%s overflows the %s screen", name, size)
 		}
 		for _, scheme := range []string{"dark", "light"} {
-			_, err := chromedp.Call(b.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}}})
-			require.NoError(b.t, err)
-			require.NoError(b.t, os.WriteFile(filepath.Join(dir, name+"-"+size+"-"+scheme+".png"), run(b, chromedp.FullScreenshot(100)), 0o644))
+			_, err := chromedp.Call(ta.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}}})
+			require.NoError(ta.t, err)
+			require.NoError(ta.t, os.WriteFile(filepath.Join(dir, name+"-"+size+"-"+scheme+".png"), run(ta, chromedp.FullScreenshot(100)), 0o644))
 		}
 	}
 }

@@ -52,21 +52,21 @@ func newTrouble(rng *rand.Rand) *trouble {
 	return b
 }
 
-func (b *trouble) inject(op disktest.Op) error {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if !b.kinds(op.Kind) || op.Kind == disktest.OpClose {
+func (tr *trouble) inject(op disktest.Op) error {
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	if !tr.kinds(op.Kind) || op.Kind == disktest.OpClose {
 		return nil
 	}
-	if b.after > 0 {
-		b.after--
+	if tr.after > 0 {
+		tr.after--
 		return nil
 	}
-	if len(b.failed) >= b.most || b.rng.IntN(b.odds) > 0 {
+	if len(tr.failed) >= tr.most || tr.rng.IntN(tr.odds) > 0 {
 		return nil
 	}
-	b.failed = append(b.failed, op)
-	return b.err
+	tr.failed = append(tr.failed, op)
+	return tr.err
 }
 
 // TestDiskErrors fails calls of the disk under a busy node. Whatever it answers

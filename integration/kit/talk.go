@@ -90,29 +90,29 @@ func startTalk(t testing.TB, program string, args ...string) *Talk {
 }
 
 // Say writes a line.
-func (p *Talk) Say(format string, args ...any) {
-	p.t.Helper()
-	if _, err := fmt.Fprintf(p.in, format+"\n", args...); err != nil {
-		p.t.Fatalf("%s: %v", p.name, err)
+func (t *Talk) Say(format string, args ...any) {
+	t.t.Helper()
+	if _, err := fmt.Fprintf(t.in, format+"\n", args...); err != nil {
+		t.t.Fatalf("%s: %v", t.name, err)
 	}
 }
 
 // Lines yields the program's output and is closed when it ends.
-func (p *Talk) Lines() <-chan string { return p.lines }
+func (t *Talk) Lines() <-chan string { return t.lines }
 
 // Hear returns its next line, or fails the test when there is none in time.
-func (p *Talk) Hear(limit time.Duration) string {
-	p.t.Helper()
+func (t *Talk) Hear(limit time.Duration) string {
+	t.t.Helper()
 	late := time.NewTimer(limit)
 	defer late.Stop()
 	select {
-	case line, ok := <-p.lines:
+	case line, ok := <-t.lines:
 		if !ok {
-			p.t.Fatalf("%s has ended", p.name)
+			t.t.Fatalf("%s has ended", t.name)
 		}
 		return line
 	case <-late.C:
-		p.t.Fatalf("%s says nothing for %s", p.name, limit)
+		t.t.Fatalf("%s says nothing for %s", t.name, limit)
 	}
 	return ""
 }

@@ -49,8 +49,8 @@ func newIdempotent(t *testing.T, c *kit.Raw) idempotent {
 	return idempotent{cluster.ProducerID(resp.ProducerID), cluster.ProducerEpoch(resp.ProducerEpoch)}
 }
 
-func (p idempotent) batch(sequence int32, count int) []byte {
-	b := recordbatch.NewBuilder(recordbatch.Options{Producer: &recordbatch.Producer{ID: p.id, Epoch: p.epoch, BaseSequence: sequence}})
+func (id idempotent) batch(sequence int32, count int) []byte {
+	b := recordbatch.NewBuilder(recordbatch.Options{Producer: &recordbatch.Producer{ID: id.id, Epoch: id.epoch, BaseSequence: sequence}})
 	for i := range count {
 		b.Add(time.Now().UnixMilli(), nil, fmt.Append(nil, "s", int(sequence)+i))
 	}

@@ -70,32 +70,32 @@ func replay(t *testing.T, addr, file string, scenarios []reported) {
 }
 
 // as has a text stand for another one from now on.
-func (s *transcript) as(real, shown string) string {
+func (tr *transcript) as(real, shown string) string {
 	if real != "" {
-		s.shown = append([]string{real, shown}, s.shown...)
+		tr.shown = append([]string{real, shown}, tr.shown...)
 	}
 	return real
 }
 
 // named is a fresh name, as long as every other.
-func (s *transcript) named(shown string) string {
+func (tr *transcript) named(shown string) string {
 	name := fresh(shown)
-	return s.as(name+strings.Repeat("x", max(0, 60-len(name))), shown)
+	return tr.as(name+strings.Repeat("x", max(0, 60-len(name))), shown)
 }
 
 // theGroup is a fresh group id, whose coordinator is ready.
-func (s *transcript) theGroup(shown string) string { return s.as(s.group(), shown) }
+func (tr *transcript) theGroup(shown string) string { return tr.as(tr.group(), shown) }
 
 // theTopic is a topic with partitions.
-func (s *transcript) theTopic(shown string, partitions int32) (string, [16]byte) {
-	s.t.Helper()
-	name := s.named(shown)
-	out := createTopics(s.c, 7, false, newTopic(name, partitions, "retention.ms=-1"))
-	same(s.t, nil, out[0].ErrorCode)
-	kit.Eventually(s.t, 20*time.Second, "every partition has offsets", func() bool {
-		return !slices.ContainsFunc(listOffsets(s.c, name, partitions), func(p kmsg.ListOffsetsResponseTopicPartition) bool { return p.ErrorCode != 0 })
+func (tr *transcript) theTopic(shown string, partitions int32) (string, [16]byte) {
+	tr.t.Helper()
+	name := tr.named(shown)
+	out := createTopics(tr.c, 7, false, newTopic(name, partitions, "retention.ms=-1"))
+	same(tr.t, nil, out[0].ErrorCode)
+	kit.Eventually(tr.t, 20*time.Second, "every partition has offsets", func() bool {
+		return !slices.ContainsFunc(listOffsets(tr.c, name, partitions), func(p kmsg.ListOffsetsResponseTopicPartition) bool { return p.ErrorCode != 0 })
 	})
-	s.as(s.brief(reflect.ValueOf(out[0].TopicID)), "id of "+shown)
+	tr.as(tr.brief(reflect.ValueOf(out[0].TopicID)), "id of "+shown)
 	return name, out[0].TopicID
 }
 
@@ -107,32 +107,32 @@ func listOffsets(c *kit.Raw, topic string, partitions int32) []kmsg.ListOffsetsR
 	return ask[*kmsg.ListOffsetsResponse](c, lookup(7, topic, list...)).Topics[0].Partitions
 }
 
-func (s *transcript) note(format string, args ...any) {
-	s.lines = append(s.lines, s.readable(fmt.Sprintf(format, args...)))
+func (tr *transcript) note(format string, args ...any) {
+	tr.lines = append(tr.lines, tr.readable(fmt.Sprintf(format, args...)))
 }
 
 // readable has what stands for names and ids in their places.
-func (s *transcript) readable(text string) string {
-	return dashed.ReplaceAllString(strings.NewReplacer(s.shown...).Replace(text), "-uuid")
+func (tr *transcript) readable(text string) string {
+	return dashed.ReplaceAllString(strings.NewReplacer(tr.shown...).Replace(text), "-uuid")
 }
 
 var dashed = regexp.MustCompile(`-[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}`)
 
 // tell asks and notes the answer.
-func (s *transcript) tell(what string, req kmsg.Request) kmsg.Response {
-	resp := s.c.Call(req)
-	s.noteAnswer(what, resp)
+func (tr *transcript) tell(what string, req kmsg.Request) kmsg.Response {
+	resp := tr.c.Call(req)
+	tr.noteAnswer(what, resp)
 	return resp
 }
 
-func (s *transcript) noteAnswer(what string, resp kmsg.Response) {
+func (tr *transcript) noteAnswer(what string, resp kmsg.Response) {
 	switch r := resp.(type) {
 	case *kmsg.JoinGroupResponse:
-		if r.MemberID != "" && !strings.Contains(strings.Join(s.shown, " "), r.MemberID) {
-			s.as(r.MemberID, "member of "+what)
+		if r.MemberID != "" && !strings.Contains(strings.Join(tr.shown, " "), r.MemberID) {
+			tr.as(r.MemberID, "member of "+what)
 		}
 	}
-	s.note("%s: %s", what, s.brief(reflect.ValueOf(resp).Elem()))
+	tr.note("%s: %s", what, tr.brief(reflect.ValueOf(resp).Elem()))
 }
 
 // parked is a request whose answer is awaited.
@@ -151,8 +151,8 @@ type answerOf struct {
 }
 
 // begin asks on a connection of its own and does not wait for the answer.
-func (s *transcript) begin(what string, req kmsg.Request) *parked {
-	p := &parked{s: s, c: kit.Dial(s.t, s.addr), what: what, req: req, done: make(chan answerOf, 1)}
+func (tr *transcript) begin(what string, req kmsg.Request) *parked {
+	p := &parked{s: tr, c: kit.Dial(tr.t, tr.addr), what: what, req: req, done: make(chan answerOf, 1)}
 	p.c.Send(req)
 	go func() {
 		resp, err := p.c.Receive(req)
@@ -203,20 +203,20 @@ var unordered = map[string]bool{
 }
 
 // brief is an answer in one line: fields that are zero, -1 or empty are left out.
-func (s *transcript) brief(v reflect.Value) string {
+func (tr *transcript) brief(v reflect.Value) string {
 	switch v.Kind() {
 	case reflect.Pointer:
 		if v.IsNil() {
 			return "null"
 		}
-		return s.brief(v.Elem())
+		return tr.brief(v.Elem())
 	case reflect.Struct:
 		var fields []string
 		for i := range v.NumField() {
 			f, name := v.Field(i), v.Type().Field(i).Name
 			switch {
 			case skipped[name], name == "ThrottleMillis", name == "ErrorMessage", name == "Host", name == "Port":
-			case s.anyLeader && v.Type().Name() == "JoinGroupResponse" && (name == "LeaderID" || name == "Members"):
+			case tr.anyLeader && v.Type().Name() == "JoinGroupResponse" && (name == "LeaderID" || name == "Members"):
 			case name == "ErrorCode":
 				if err := kerr.TypedErrorForCode(int16(f.Int())); err != nil {
 					fields = append(fields, err.Message)
@@ -225,7 +225,7 @@ func (s *transcript) brief(v reflect.Value) string {
 				fields = append(fields, name+"=null")
 			case f.IsZero(), f.Kind() == reflect.Slice && f.Len() == 0:
 			default:
-				fields = append(fields, name+"="+s.brief(f))
+				fields = append(fields, name+"="+tr.brief(f))
 			}
 		}
 		return "{" + strings.Join(fields, " ") + "}"
@@ -235,7 +235,7 @@ func (s *transcript) brief(v reflect.Value) string {
 		}
 		parts := make([]string, v.Len())
 		for i := range parts {
-			parts[i] = s.readable(s.brief(v.Index(i)))
+			parts[i] = tr.readable(tr.brief(v.Index(i)))
 		}
 		if unordered[v.Type().Elem().Name()] {
 			slices.Sort(parts)
@@ -253,12 +253,12 @@ func (s *transcript) brief(v reflect.Value) string {
 
 // awaits notes what was asked for as soon as it is as it should be, or as it still
 // is after some seconds.
-func (s *transcript) awaits(what string, req kmsg.Request, done func(kmsg.Response) bool) kmsg.Response {
+func (tr *transcript) awaits(what string, req kmsg.Request, done func(kmsg.Response) bool) kmsg.Response {
 	var resp kmsg.Response
-	s.await(func() bool {
-		resp = s.c.Call(req)
+	tr.await(func() bool {
+		resp = tr.c.Call(req)
 		return done(resp)
 	})
-	s.noteAnswer(what, resp)
+	tr.noteAnswer(what, resp)
 	return resp
 }

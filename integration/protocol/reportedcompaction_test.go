@@ -54,36 +54,36 @@ func stampedBatch(o recordbatch.Options, records ...kv) []byte {
 func text(key, value string, at int64) kv { return kv{[]byte(key), []byte(value), at} }
 
 // compacted creates a topic with segments of 1,000 ticks.
-func (s *transcript) compacted(configs ...string) string {
-	s.t.Helper()
-	name := s.named("compacted")
-	out := createTopics(s.c, 7, false, newTopic(name, 1, append(configs, fmt.Sprint("segment.ms=", 1000*tickMs))...))
-	same(s.t, nil, out[0].ErrorCode)
-	kit.Eventually(s.t, 20*time.Second, "it has offsets", func() bool { return listOffsets(s.c, name, 1)[0].ErrorCode == 0 })
+func (tr *transcript) compacted(configs ...string) string {
+	tr.t.Helper()
+	name := tr.named("compacted")
+	out := createTopics(tr.c, 7, false, newTopic(name, 1, append(configs, fmt.Sprint("segment.ms=", 1000*tickMs))...))
+	same(tr.t, nil, out[0].ErrorCode)
+	kit.Eventually(tr.t, 20*time.Second, "it has offsets", func() bool { return listOffsets(tr.c, name, 1)[0].ErrorCode == 0 })
 	return name
 }
 
-func (s *transcript) append(topic string, batch []byte) {
-	p := send(s.c, 9, topic, [16]byte{}, 0, batch)
-	s.note("produced: %d at %d", p.ErrorCode, p.BaseOffset)
+func (tr *transcript) append(topic string, batch []byte) {
+	p := send(tr.c, 9, topic, [16]byte{}, 0, batch)
+	tr.note("produced: %d at %d", p.ErrorCode, p.BaseOffset)
 }
 
 // holds rereads a topic for a few seconds until it equals want, and records the
 // result.
-func (s *transcript) holds(topic, want string) {
+func (tr *transcript) holds(topic, want string) {
 	var got string
-	s.await(func() bool {
-		got = s.contents(topic)
+	tr.await(func() bool {
+		got = tr.contents(topic)
 		return got == want
 	})
-	s.note("holds %s", got)
+	tr.note("holds %s", got)
 }
 
-func (s *transcript) contents(topic string) string {
+func (tr *transcript) contents(topic string) string {
 	var out []string
-	from := ask[*kmsg.ListOffsetsResponse](s.c, lookup(7, topic, at(0, -2))).Topics[0].Partitions[0].Offset
+	from := ask[*kmsg.ListOffsetsResponse](tr.c, lookup(7, topic, at(0, -2))).Topics[0].Partitions[0].Offset
 	for {
-		p := ask[*kmsg.FetchResponse](s.c, kit.Fetch(11, topic, 0, from, 8<<20)).Topics[0].Partitions[0]
+		p := ask[*kmsg.FetchResponse](tr.c, kit.Fetch(11, topic, 0, from, 8<<20)).Topics[0].Partitions[0]
 		if p.ErrorCode != 0 {
 			return fmt.Sprint("error ", p.ErrorCode)
 		}
@@ -121,12 +121,12 @@ func shownRecord(r recordbatch.Record) string {
 	return fmt.Sprintf("%d:%s=%s@%d", r.Offset, field(r.Key), field(r.Value), (r.Timestamp-firstStamp)/tickMs)
 }
 
-func (s *transcript) lookups(topic string, stamps ...int64) {
+func (tr *transcript) lookups(topic string, stamps ...int64) {
 	for _, stamp := range stamps {
 		if stamp >= 0 {
 			stamp = firstStamp + stamp*tickMs
 		}
-		p := ask[*kmsg.ListOffsetsResponse](s.c, lookup(7, topic, at(0, stamp))).Topics[0].Partitions[0]
+		p := ask[*kmsg.ListOffsetsResponse](tr.c, lookup(7, topic, at(0, stamp))).Topics[0].Partitions[0]
 		when := p.Timestamp
 		if when > 0 {
 			when = (when - firstStamp) / tickMs
@@ -134,11 +134,11 @@ func (s *transcript) lookups(topic string, stamps ...int64) {
 		if stamp >= 0 {
 			stamp = (stamp - firstStamp) / tickMs
 		}
-		s.note("lookup of %d: %d, offset %d of %d", stamp, p.ErrorCode, p.Offset, when)
+		tr.note("lookup of %d: %d, offset %d of %d", stamp, p.ErrorCode, p.Offset, when)
 	}
 }
 
-func (s *transcript) alterTopic(topic, key, value string) {
+func (tr *transcript) alterTopic(topic, key, value string) {
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	r := kmsg.NewIncrementalAlterConfigsRequestResource()
 	r.ResourceType, r.ResourceName = kmsg.ConfigResourceTypeTopic, topic
@@ -147,7 +147,7 @@ func (s *transcript) alterTopic(topic, key, value string) {
 	r.Configs = append(r.Configs, c)
 	req.Resources = append(req.Resources, r)
 	req.Version = 1
-	s.note("%s=%s: %d", key, value, ask[*kmsg.IncrementalAlterConfigsResponse](s.c, req).Resources[0].ErrorCode)
+	tr.note("%s=%s: %d", key, value, ask[*kmsg.IncrementalAlterConfigsResponse](tr.c, req).Resources[0].ErrorCode)
 	pause(time.Second) // logs learn of it soon after
 }
 

@@ -65,11 +65,11 @@ func as(instance string) beatChange {
 
 // until beats without noting it until the member has an assignment of a size, and
 // notes the answer that said so.
-func (s *transcript) until(what string, partitions int, req *kmsg.ConsumerGroupHeartbeatRequest) *kmsg.ConsumerGroupHeartbeatResponse {
-	s.t.Helper()
+func (tr *transcript) until(what string, partitions int, req *kmsg.ConsumerGroupHeartbeatRequest) *kmsg.ConsumerGroupHeartbeatResponse {
+	tr.t.Helper()
 	var resp *kmsg.ConsumerGroupHeartbeatResponse
-	kit.Eventually(s.t, 20*time.Second, what, func() bool {
-		resp = ask[*kmsg.ConsumerGroupHeartbeatResponse](s.c, req)
+	kit.Eventually(tr.t, 20*time.Second, what, func() bool {
+		resp = ask[*kmsg.ConsumerGroupHeartbeatResponse](tr.c, req)
 		n := 0
 		if resp.Assignment != nil {
 			for _, t := range resp.Assignment.Topics {
@@ -84,7 +84,7 @@ func (s *transcript) until(what string, partitions int, req *kmsg.ConsumerGroupH
 		}
 		return resp.ErrorCode != 0 || resp.Assignment != nil && n == partitions
 	})
-	s.note("%s: %d has %d partitions", what, resp.ErrorCode, partitions)
+	tr.note("%s: %d has %d partitions", what, resp.ErrorCode, partitions)
 	return resp
 }
 
@@ -99,19 +99,19 @@ func assigning(group string, r *kmsg.JoinGroupResponse, topic, member string) *k
 }
 
 // read is a topic that the coordinators know.
-func (s *transcript) read(shown string, partitions int32) (string, [16]byte) {
-	name, id := s.theTopic(shown, partitions)
-	group := s.group()
-	kit.Eventually(s.t, 20*time.Second, "the coordinator knows the topic", func() bool {
-		resp := ask[*kmsg.ConsumerGroupHeartbeatResponse](s.c, hello(group, "m", nil, name))
+func (tr *transcript) read(shown string, partitions int32) (string, [16]byte) {
+	name, id := tr.theTopic(shown, partitions)
+	group := tr.group()
+	kit.Eventually(tr.t, 20*time.Second, "the coordinator knows the topic", func() bool {
+		resp := ask[*kmsg.ConsumerGroupHeartbeatResponse](tr.c, hello(group, "m", nil, name))
 		return resp.Assignment != nil && len(resp.Assignment.Topics) == 1
 	})
-	ask[*kmsg.ConsumerGroupHeartbeatResponse](s.c, still(group, "m", -1, nil))
+	ask[*kmsg.ConsumerGroupHeartbeatResponse](tr.c, still(group, "m", -1, nil))
 	return name, id
 }
 
-func (s *transcript) describeConsumers(group string) {
-	s.tell("described", &kmsg.ConsumerGroupDescribeRequest{Version: 1, Groups: []string{group}})
+func (tr *transcript) describeConsumers(group string) {
+	tr.tell("described", &kmsg.ConsumerGroupDescribeRequest{Version: 1, Groups: []string{group}})
 }
 
 var reportedOfConsumers = []reported{

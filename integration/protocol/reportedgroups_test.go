@@ -43,8 +43,8 @@ func protocol(name string, topics ...string) kmsg.JoinGroupRequestProtocol {
 
 // join is one of version 3, which lets a dynamic member in at once, unless it is
 // changed.
-func (s *transcript) join(what, group, member string, change func(*kmsg.JoinGroupRequest)) *kmsg.JoinGroupResponse {
-	return s.tell(what, joinReq(group, member, change)).(*kmsg.JoinGroupResponse)
+func (tr *transcript) join(what, group, member string, change func(*kmsg.JoinGroupRequest)) *kmsg.JoinGroupResponse {
+	return tr.tell(what, joinReq(group, member, change)).(*kmsg.JoinGroupResponse)
 }
 
 func joinReq(group, member string, change func(*kmsg.JoinGroupRequest)) *kmsg.JoinGroupRequest {
@@ -65,35 +65,35 @@ func syncReq(group string, r *kmsg.JoinGroupResponse, to ...string) *kmsg.SyncGr
 	return req
 }
 
-func (s *transcript) sync(what, group string, r *kmsg.JoinGroupResponse, to ...string) {
-	s.tell(what, syncReq(group, r, to...))
+func (tr *transcript) sync(what, group string, r *kmsg.JoinGroupResponse, to ...string) {
+	tr.tell(what, syncReq(group, r, to...))
 }
 
 func beatReq(group, member string, generation int32) *kmsg.HeartbeatRequest {
 	return &kmsg.HeartbeatRequest{Version: 3, Group: group, MemberID: member, Generation: generation}
 }
 
-func (s *transcript) beat(what, group, member string, generation int32) {
-	s.tell(what, beatReq(group, member, generation))
+func (tr *transcript) beat(what, group, member string, generation int32) {
+	tr.tell(what, beatReq(group, member, generation))
 }
 
 func leaveReq(group string, members ...kmsg.LeaveGroupRequestMember) *kmsg.LeaveGroupRequest {
 	return &kmsg.LeaveGroupRequest{Version: 4, Group: group, Members: members}
 }
 
-func (s *transcript) describe(group string) {
-	s.tell("described", &kmsg.DescribeGroupsRequest{Version: 5, Groups: []string{group}})
+func (tr *transcript) describe(group string) {
+	tr.tell("described", &kmsg.DescribeGroupsRequest{Version: 5, Groups: []string{group}})
 }
 
-func (s *transcript) listed(group string) {
-	resp := ask[*kmsg.ListGroupsResponse](s.c, &kmsg.ListGroupsRequest{Version: 5})
+func (tr *transcript) listed(group string) {
+	resp := ask[*kmsg.ListGroupsResponse](tr.c, &kmsg.ListGroupsRequest{Version: 5})
 	for _, g := range resp.Groups {
 		if g.Group == group {
-			s.note("listed: %s %s %q", g.GroupState, g.GroupType, g.ProtocolType)
+			tr.note("listed: %s %s %q", g.GroupState, g.GroupType, g.ProtocolType)
 			return
 		}
 	}
-	s.note("not listed")
+	tr.note("not listed")
 }
 
 func pause(d time.Duration) { <-time.After(d) }
@@ -108,15 +108,15 @@ func commitOf(version int16, group, member string, generation int32, topic strin
 	return req
 }
 
-func (s *transcript) all(group string) {
+func (tr *transcript) all(group string) {
 	req := &kmsg.OffsetFetchRequest{Version: 8, Groups: []kmsg.OffsetFetchRequestGroup{{Group: group, MemberEpoch: -1}}}
-	s.tell("its offsets", req)
+	tr.tell("its offsets", req)
 }
 
 // untilGone waits for offsets to expire, and notes what is left.
-func (s *transcript) untilGone(group string) {
+func (tr *transcript) untilGone(group string) {
 	req := &kmsg.OffsetFetchRequest{Version: 8, Groups: []kmsg.OffsetFetchRequestGroup{{Group: group, MemberEpoch: -1}}}
-	s.awaits("its offsets", req, func(r kmsg.Response) bool { return len(r.(*kmsg.OffsetFetchResponse).Groups[0].Topics) == 0 })
+	tr.awaits("its offsets", req, func(r kmsg.Response) bool { return len(r.(*kmsg.OffsetFetchResponse).Groups[0].Topics) == 0 })
 }
 
 var reportedOfGroups = []reported{

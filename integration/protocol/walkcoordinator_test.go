@@ -43,13 +43,13 @@ func (w *world) ongoingTxn() walkTxn {
 	return x
 }
 
-func (x walkTxn) adding(partitions ...int32) *kmsg.AddPartitionsToTxnRequest {
+func (w walkTxn) adding(partitions ...int32) *kmsg.AddPartitionsToTxnRequest {
 	return &kmsg.AddPartitionsToTxnRequest{
-		TransactionalID: x.id, ProducerID: x.producer, ProducerEpoch: x.epoch,
-		Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: x.topic, Partitions: partitions}},
+		TransactionalID: w.id, ProducerID: w.producer, ProducerEpoch: w.epoch,
+		Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: w.topic, Partitions: partitions}},
 		Transactions: []kmsg.AddPartitionsToTxnRequestTransaction{{
-			TransactionalID: x.id, ProducerID: x.producer, ProducerEpoch: x.epoch,
-			Topics: []kmsg.AddPartitionsToTxnRequestTransactionTopic{{Topic: x.topic, Partitions: partitions}},
+			TransactionalID: w.id, ProducerID: w.producer, ProducerEpoch: w.epoch,
+			Topics: []kmsg.AddPartitionsToTxnRequestTransactionTopic{{Topic: w.topic, Partitions: partitions}},
 		}},
 	}
 }

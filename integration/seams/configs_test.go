@@ -104,17 +104,17 @@ func (c *cluster) configs(topic string) configs {
 	return c.describe(kmsg.ConfigResourceTypeTopic, topic)
 }
 
-func (t configs) tiered() bool { return t.all[tierKey] == "true" }
+func (c configs) tiered() bool { return c.all[tierKey] == "true" }
 
-func (t configs) has(policy string) bool { return strings.Contains(t.all[policyKey], policy) }
+func (c configs) has(policy string) bool { return strings.Contains(c.all[policyKey], policy) }
 
 // ignoresCompact reports whether a tiered topic only inherits compact. It is then not
 // compacted, and takes no other config before it has a policy of its own.
-func (t configs) ignoresCompact() bool {
-	return t.has("compact") && t.tiered() && t.own[policyKey] == ""
+func (c configs) ignoresCompact() bool {
+	return c.has("compact") && c.tiered() && c.own[policyKey] == ""
 }
 
-func (t configs) compacts() bool { return t.has("compact") && !t.ignoresCompact() }
+func (c configs) compacts() bool { return c.has("compact") && !c.ignoresCompact() }
 
 // newDefault draws a default for a running cluster, only on the first day. Later, a segment
 // may hold records of two days, and a shorter retention would delete more on one side.

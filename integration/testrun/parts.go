@@ -50,9 +50,9 @@ type listed struct {
 }
 
 // files returns the paths of the package's code and tests.
-func (p listed) files() (paths []string) {
-	for _, name := range slices.Concat(p.GoFiles, p.TestGoFiles, p.XTestGoFiles) {
-		paths = append(paths, filepath.Join(p.Dir, name))
+func (l listed) files() (paths []string) {
+	for _, name := range slices.Concat(l.GoFiles, l.TestGoFiles, l.XTestGoFiles) {
+		paths = append(paths, filepath.Join(l.Dir, name))
 	}
 	return paths
 }

@@ -17,7 +17,7 @@ type preloadCounter struct {
 	bytes atomic.Int64
 }
 
-func (f *preloadCounter) Preload(_, n int64) { f.bytes.Add(n) }
+func (p *preloadCounter) Preload(_, n int64) { p.bytes.Add(n) }
 
 func TestReadAhead(t *testing.T) {
 	const reads = 40

@@ -72,19 +72,19 @@ type dirHealth struct {
 }
 
 // tick returns the directory's condition, given the oldest running call's age and whether a sync has returned.
-func (v *dirHealth) tick(oldestCallTicks int, synced bool) cluster.Condition {
-	v.sinceSlow++
+func (d *dirHealth) tick(oldestCallTicks int, synced bool) cluster.Condition {
+	d.sinceSlow++
 	if oldestCallTicks > ticksUntilSlow {
-		v.sinceSlow = 0
+		d.sinceSlow = 0
 	}
-	v.sinceSync++
+	d.sinceSync++
 	if synced {
-		v.sinceSync = 0
+		d.sinceSync = 0
 	}
-	switch v.hung = oldestCallTicks > ticksUntilHung || v.hung && v.sinceSlow < ticksUntilRecovered; {
-	case v.hung:
+	switch d.hung = oldestCallTicks > ticksUntilHung || d.hung && d.sinceSlow < ticksUntilRecovered; {
+	case d.hung:
 		return cluster.Unhealthy
-	case v.sinceSlow < ticksUntilHealthy:
+	case d.sinceSlow < ticksUntilHealthy:
 		return cluster.Degraded
 	}
 	return cluster.Healthy

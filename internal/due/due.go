@@ -38,52 +38,52 @@ type change struct {
 }
 
 // Touch reports that a partition has changed. It does not block.
-func (b *ChangeFeed) Touch(tp cluster.TopicPartition) { b.addChange(change{tp: tp}) }
+func (f *ChangeFeed) Touch(tp cluster.TopicPartition) { f.addChange(change{tp: tp}) }
 
 // TouchFunc returns a function that calls Touch for tp. Between two calls of Queue.Visit, only its first call does any work;
 // the others cost one atomic load.
-func (b *ChangeFeed) TouchFunc(tp cluster.TopicPartition) func() {
+func (f *ChangeFeed) TouchFunc(tp cluster.TopicPartition) func() {
 	listed := new(atomic.Bool)
 	return func() {
 		if !listed.Load() && !listed.Swap(true) {
-			b.addChange(change{tp, listed})
+			f.addChange(change{tp, listed})
 		}
 	}
 }
 
-func (b *ChangeFeed) addChange(c change) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.changes = append(b.changes, c); len(b.changes) == 1 {
-		for _, q := range b.queues {
+func (f *ChangeFeed) addChange(c change) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.changes = append(f.changes, c); len(f.changes) == 1 {
+		for _, q := range f.queues {
 			q.signal()
 		}
 	}
 }
 
 // NewQueue returns an empty queue that receives all later changes. Call its Visit regularly, or deleted partitions pile up in it.
-func (b *ChangeFeed) NewQueue() *Queue {
-	q := &Queue{feed: b, changed: make(chan struct{}, 1), timerOf: map[cluster.TopicPartition]*timer{}}
-	b.spreading.Lock()
-	defer b.spreading.Unlock()
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.queues = append(b.queues, q)
+func (f *ChangeFeed) NewQueue() *Queue {
+	q := &Queue{feed: f, changed: make(chan struct{}, 1), timerOf: map[cluster.TopicPartition]*timer{}}
+	f.spreading.Lock()
+	defer f.spreading.Unlock()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.queues = append(f.queues, q)
 	return q
 }
 
-func (b *ChangeFeed) distributeChanges() {
-	b.spreading.Lock()
-	defer b.spreading.Unlock()
-	b.mu.Lock()
-	changes := b.changes
-	b.changes = nil
-	b.mu.Unlock()
+func (f *ChangeFeed) distributeChanges() {
+	f.spreading.Lock()
+	defer f.spreading.Unlock()
+	f.mu.Lock()
+	changes := f.changes
+	f.changes = nil
+	f.mu.Unlock()
 	for _, c := range changes {
 		if c.listed != nil {
 			c.listed.Store(false)
 		}
-		for _, q := range b.queues {
+		for _, q := range f.queues {
 			q.Add(c.tp)
 		}
 	}

@@ -36,11 +36,11 @@ func Texts(all []Finding) []string {
 type Filter func(topic string) bool
 
 // Redact returns a finding as the caller may see it.
-func (hides Filter) Redact(f Finding) Finding {
-	if hides == nil {
+func (fi Filter) Redact(f Finding) Finding {
+	if fi == nil {
 		return f
 	}
-	f.Topics = slices.DeleteFunc(slices.Clone(f.Topics), hides)
+	f.Topics = slices.DeleteFunc(slices.Clone(f.Topics), fi)
 	if f.Fixed {
 		return f
 	}
@@ -53,17 +53,17 @@ func (hides Filter) Redact(f Finding) Finding {
 }
 
 // RedactAll redacts each finding, and merges adjacent findings that become identical.
-func (hides Filter) RedactAll(all []Finding) (shown []Finding) {
+func (fi Filter) RedactAll(all []Finding) (shown []Finding) {
 	for _, f := range all {
-		shown = append(shown, hides.Redact(f))
+		shown = append(shown, fi.Redact(f))
 	}
 	return slices.CompactFunc(shown, func(a, b Finding) bool { return a.Text == b.Text })
 }
 
 // RedactText returns free text as the caller may see it. An empty text stays empty.
-func (hides Filter) RedactText(code Code, text string) string {
+func (fi Filter) RedactText(code Code, text string) string {
 	if text == "" {
 		return ""
 	}
-	return hides.Redact(Finding{Code: code, Text: text}).Text
+	return fi.Redact(Finding{Code: code, Text: text}).Text
 }

@@ -109,12 +109,12 @@ func loadStores(settings Settings, old *loadedStores) (*loadedStores, error) {
 }
 
 // chain returns the key store's certificate and its issuers.
-func (m *loadedStores) chain() []*x509.Certificate {
-	if m.pair == nil {
+func (l *loadedStores) chain() []*x509.Certificate {
+	if l.pair == nil {
 		return nil
 	}
 	var chain []*x509.Certificate
-	for _, der := range m.pair.Certificate {
+	for _, der := range l.pair.Certificate {
 		cert, _ := x509.ParseCertificate(der) // cannot fail: the certificate was parsed when it was loaded
 		chain = append(chain, cert)
 	}
@@ -131,32 +131,32 @@ func verifyChain(chain []*x509.Certificate, roots *x509.CertPool, usage x509.Ext
 }
 
 // checkOwnCert checks the dates and key usage of the key store's certificate, but not its CA.
-func (m *loadedStores) checkOwnCert(now time.Time) error {
+func (l *loadedStores) checkOwnCert(now time.Time) error {
 	itself := x509.NewCertPool()
-	itself.AddCert(m.pair.Leaf)
-	return ExplainTLSError(verifyChain([]*x509.Certificate{m.pair.Leaf}, itself, x509.ExtKeyUsageServerAuth, now))
+	itself.AddCert(l.pair.Leaf)
+	return ExplainTLSError(verifyChain([]*x509.Certificate{l.pair.Leaf}, itself, x509.ExtKeyUsageServerAuth, now))
 }
 
 // checkRenewal rejects a reloaded certificate that peers would reject. If dialsPeers is true, the trust store must also still
 // trust that certificate, because other nodes verify it with similar trust stores.
-func (m *loadedStores) checkRenewal(old *loadedStores, dialsPeers bool, now time.Time) error {
-	if m.pair == nil || old.pair == nil {
+func (l *loadedStores) checkRenewal(old *loadedStores, dialsPeers bool, now time.Time) error {
+	if l.pair == nil || old.pair == nil {
 		return nil
 	}
-	if err := m.checkOwnCert(now); err != nil && !m.pair.Leaf.Equal(old.pair.Leaf) {
+	if err := l.checkOwnCert(now); err != nil && !l.pair.Leaf.Equal(old.pair.Leaf) {
 		return err
 	}
-	was, is := certHosts(old.pair.Leaf), certHosts(m.pair.Leaf)
-	if len(was) > 0 && !m.settings.AllowSANChanges && !slices.ContainsFunc(was, func(name string) bool { return slices.Contains(is, name) }) {
+	was, is := certHosts(old.pair.Leaf), certHosts(l.pair.Leaf)
+	if len(was) > 0 && !l.settings.AllowSANChanges && !slices.ContainsFunc(was, func(name string) bool { return slices.Contains(is, name) }) {
 		return fmt.Errorf("the new certificate has none of the names %v, so it is probably another node's: keep one, or set ssl.allow.san.changes=true", was)
 	}
 	usages := []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
-	if m.server.ClientAuth != tls.NoClientCert {
+	if l.server.ClientAuth != tls.NoClientCert {
 		usages = append(usages, x509.ExtKeyUsageClientAuth)
 	}
 	for _, usage := range usages {
 		if dialsPeers && verifyChain(old.chain(), old.roots, usage, now) == nil {
-			if err := verifyChain(m.chain(), m.roots, usage, now); err != nil {
+			if err := verifyChain(l.chain(), l.roots, usage, now); err != nil {
 				return fmt.Errorf("other nodes would refuse this node: %w", ExplainTLSError(err))
 			}
 		}

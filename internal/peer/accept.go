@@ -61,7 +61,7 @@ func (m *Mesh) acceptNode(ctx context.Context, c incomingConn, scope ListenerRol
 // exist.
 type failedLogin struct{ error }
 
-func (e failedLogin) Unwrap() error { return e.error }
+func (f failedLogin) Unwrap() error { return f.error }
 
 // IsHangUp reports whether a login ended because either side closed the connection, as a node does when it stops.
 func IsHangUp(err error) bool {
@@ -157,9 +157,9 @@ type revocableConn struct {
 	stop func()
 }
 
-func (w revocableConn) Close() error {
-	w.stop()
-	return w.Conn.Close()
+func (r revocableConn) Close() error {
+	r.stop()
+	return r.Conn.Close()
 }
 
 func (g *Guard) logIn(ctx context.Context, c net.Conn, frame *greeting) (string, error) {

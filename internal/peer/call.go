@@ -98,17 +98,17 @@ func (m *Mesh) newCallConn(c net.Conn) *callConn {
 	return l
 }
 
-func (l *callConn) read() {
-	r := bufio.NewReader(l.conn)
+func (c *callConn) read() {
+	r := bufio.NewReader(c.conn)
 	for {
 		var msg callFrame
 		if err := readFrame(r, callMaxBytes, &msg); err != nil {
-			l.end(err)
+			c.end(err)
 			return
 		}
 		select {
-		case l.frames <- msg:
-		case <-l.ctx.Done():
+		case c.frames <- msg:
+		case <-c.ctx.Done():
 			return
 		}
 	}

@@ -152,14 +152,14 @@ type clientHandshake struct {
 	prefix []byte // bytes to send before the next frame
 }
 
-func (d *clientHandshake) roundTrip(g greeting) (answer greeting, err error) {
-	b, err := appendFrame(d.prefix, g)
-	d.prefix = nil
+func (c *clientHandshake) roundTrip(g greeting) (answer greeting, err error) {
+	b, err := appendFrame(c.prefix, g)
+	c.prefix = nil
 	if err == nil {
-		_, err = d.conn.Write(b)
+		_, err = c.conn.Write(b)
 	}
 	if err == nil {
-		err = readFrame(d.conn, greetingMaxBytes, &answer)
+		err = readFrame(c.conn, greetingMaxBytes, &answer)
 	}
 	switch {
 	case err != nil:
@@ -170,11 +170,11 @@ func (d *clientHandshake) roundTrip(g greeting) (answer greeting, err error) {
 	return answer, nil
 }
 
-func (d *clientHandshake) logIn(ctx context.Context, mechanism sasl.Mechanism, address string) error {
+func (c *clientHandshake) logIn(ctx context.Context, mechanism sasl.Mechanism, address string) error {
 	session, token, err := mechanism.Authenticate(ctx, address)
 	for done := false; err == nil && !done; {
 		var answer greeting
-		if answer, err = d.roundTrip(greeting{Login: &loginStep{Mechanism: mechanism.Name(), Token: token}}); err != nil {
+		if answer, err = c.roundTrip(greeting{Login: &loginStep{Mechanism: mechanism.Name(), Token: token}}); err != nil {
 			return err
 		}
 		if answer.Login == nil { // the other node runs a release without SASL between nodes

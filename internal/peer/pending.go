@@ -22,9 +22,9 @@ type pendingConns struct{ connlimit.List }
 
 // track adds c, and returns a context that ends when c is evicted. Older connections
 // that c evicts are closed before track returns, so their descriptors are free.
-func (s *pendingConns) track(parent context.Context, c io.Closer, limit int) (ctx context.Context, untrack func()) {
+func (p *pendingConns) track(parent context.Context, c io.Closer, limit int) (ctx context.Context, untrack func()) {
 	ctx, end := context.WithCancel(parent)
-	remove, _ := s.Add(limit, 0, func() {
+	remove, _ := p.Add(limit, 0, func() {
 		end()
 		_ = c.Close()
 	})

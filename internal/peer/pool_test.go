@@ -39,21 +39,21 @@ func withSlowDials(t *testing.T, delay time.Duration, test func(*testing.T, *slo
 	})
 }
 
-func (n *slowDials) Dial(ctx context.Context, _ string) (net.Conn, error) {
-	n.begun.Add(1)
-	n.running.Add(1)
-	defer n.running.Add(-1)
-	if !chans.Sleep(ctx, n.delay) {
+func (s *slowDials) Dial(ctx context.Context, _ string) (net.Conn, error) {
+	s.begun.Add(1)
+	s.running.Add(1)
+	defer s.running.Add(-1)
+	if !chans.Sleep(ctx, s.delay) {
 		return nil, ctx.Err()
 	}
-	return n.listener.dial(), nil
+	return s.listener.dial(), nil
 }
 
 // ask reports whether the right reply came within shortTimeout.
-func (n *slowDials) ask(call func(context.Context, *Mesh, Endpoint, string, any) (time.Duration, error), sleep time.Duration) bool {
+func (s *slowDials) ask(call func(context.Context, *Mesh, Endpoint, string, any) (time.Duration, error), sleep time.Duration) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), shortTimeout)
 	defer cancel()
-	slept, err := call(ctx, n.caller, Endpoint{Node: 2}, "sleep", sleep)
+	slept, err := call(ctx, s.caller, Endpoint{Node: 2}, "sleep", sleep)
 	return err == nil && slept == sleep
 }
 

@@ -26,51 +26,51 @@ type twin struct {
 	location  string
 }
 
-func (w *twin) find(id cluster.SegmentID) *Segment {
-	for i := range w.segments {
-		if w.segments[i].ID == id {
-			return &w.segments[i]
+func (tw *twin) find(id cluster.SegmentID) *Segment {
+	for i := range tw.segments {
+		if tw.segments[i].ID == id {
+			return &tw.segments[i]
 		}
 	}
 	return nil
 }
 
 // apply carries out an event that the catalog accepted.
-func (w *twin) apply(ctx Context, ev Event) {
+func (tw *twin) apply(ctx Context, ev Event) {
 	switch ev := ev.(type) {
 	case StartedEvent:
-		if w.find(ev.Span.ID) == nil {
-			w.segments = append(w.segments, Segment{
+		if tw.find(ev.Span.ID) == nil {
+			tw.segments = append(tw.segments, Segment{
 				SegmentSpan: ev.Span, StartEpoch: ev.LeaderEpoch, State: Started, DeadlineMs: ev.DeadlineMs, ChangedMs: ctx.NowMs, PrefixMaxTimestamp: -1,
 			})
 		}
 	case PublishedEvent:
-		if s := w.find(ev.ID); s.State == Started {
-			w.maxTS = max(w.maxTS, ev.Object.MaxTimestamp)
-			s.State, s.Object, s.ChangedMs, s.PrefixMaxTimestamp = Live, ev.Object, ctx.NowMs, w.maxTS
+		if s := tw.find(ev.ID); s.State == Started {
+			tw.maxTS = max(tw.maxTS, ev.Object.MaxTimestamp)
+			s.State, s.Object, s.ChangedMs, s.PrefixMaxTimestamp = Live, ev.Object, ctx.NowMs, tw.maxTS
 			s.UploadedMs = ctx.NowMs
-			w.remoteEnd, w.lastEpoch, w.location = s.End, ev.Object.LastEpoch, s.Location
+			tw.remoteEnd, tw.lastEpoch, tw.location = s.End, ev.Object.LastEpoch, s.Location
 		}
 	case AbandonedEvent:
-		if s := w.find(ev.ID); !s.Abandoned {
+		if s := tw.find(ev.ID); !s.Abandoned {
 			s.Abandoned, s.ChangedMs = true, ctx.NowMs
 		}
 	case LogStartEvent:
-		if ev.Offset < w.logStart {
+		if ev.Offset < tw.logStart {
 			return
 		}
-		w.logStart = ev.Offset
-		for i := range w.segments {
-			if s := &w.segments[i]; s.State == Live && s.End <= ev.Offset {
+		tw.logStart = ev.Offset
+		for i := range tw.segments {
+			if s := &tw.segments[i]; s.State == Live && s.End <= ev.Offset {
 				s.State, s.ChangedMs, s.UploadedMs = Expired, ctx.NowMs, 0
 			}
 		}
-		if ev.Offset > w.remoteEnd {
-			w.remoteEnd = max(w.remoteEnd, ev.BatchBase)
+		if ev.Offset > tw.remoteEnd {
+			tw.remoteEnd = max(tw.remoteEnd, ev.BatchBase)
 		}
 	case RemovedEvent:
 		var left []Segment
-		for _, s := range w.segments {
+		for _, s := range tw.segments {
 			gone := false
 			for _, id := range ev.IDs {
 				gone = gone || id == s.ID
@@ -79,13 +79,13 @@ func (w *twin) apply(ctx Context, ev Event) {
 				left = append(left, s)
 			}
 		}
-		w.segments = left
+		tw.segments = left
 	}
 }
 
-func (w *twin) summary() Summary {
-	s := Summary{LogStart: w.logStart, RemoteEnd: w.remoteEnd, Location: w.location, MaxTimestamp: w.maxTS, LastEpoch: w.lastEpoch}
-	for _, g := range w.segments {
+func (tw *twin) summary() Summary {
+	s := Summary{LogStart: tw.logStart, RemoteEnd: tw.remoteEnd, Location: tw.location, MaxTimestamp: tw.maxTS, LastEpoch: tw.lastEpoch}
+	for _, g := range tw.segments {
 		switch g.State {
 		case Live:
 			s.LiveCount++

@@ -83,6 +83,6 @@ func versionOf(r Record) uint64 {
 }
 
 // known reports whether this build can read the record version.
-func (f recordVersion) known() bool {
-	return recordReaders[f.kind] != nil && (f.version == 1 || levelByRecordVersion[f] != 0)
+func (r recordVersion) known() bool {
+	return recordReaders[r.kind] != nil && (r.version == 1 || levelByRecordVersion[r] != 0)
 }

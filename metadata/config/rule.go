@@ -18,25 +18,25 @@ type validationRule interface {
 // rangeRule bounds a number; math.MaxInt64 as max is no bound.
 type rangeRule struct{ min, max int64 }
 
-func (w rangeRule) violation(_ string, v any) string {
+func (r rangeRule) violation(_ string, v any) string {
 	var f float64
 	switch v := v.(type) {
 	case int64:
-		if v < w.min {
-			return fmt.Sprintf("Value must be at least %d", w.min)
+		if v < r.min {
+			return fmt.Sprintf("Value must be at least %d", r.min)
 		}
-		if v > w.max {
-			return fmt.Sprintf("Value must be no more than %d", w.max)
+		if v > r.max {
+			return fmt.Sprintf("Value must be no more than %d", r.max)
 		}
 		return ""
 	case float64:
 		f = v
 	}
 	switch {
-	case math.IsNaN(f), f < float64(w.min):
-		return fmt.Sprintf("Value must be at least %d", w.min)
-	case w.max != math.MaxInt64 && f > float64(w.max):
-		return fmt.Sprintf("Value must be no more than %d", w.max)
+	case math.IsNaN(f), f < float64(r.min):
+		return fmt.Sprintf("Value must be at least %d", r.min)
+	case r.max != math.MaxInt64 && f > float64(r.max):
+		return fmt.Sprintf("Value must be no more than %d", r.max)
 	}
 	return ""
 }

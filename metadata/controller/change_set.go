@@ -38,52 +38,52 @@ func (c *Controller) newChangeSet() *changeSet {
 	return p
 }
 
-func (p *changeSet) electionSettings(t *image.Topic) config.Election {
-	layers := p.layers
+func (c *changeSet) electionSettings(t *image.Topic) config.Election {
+	layers := c.layers
 	layers.Topic = t.Configs
 	return config.EffectiveElection(layers)
 }
 
 // newDraft returns a working copy of a partition, including the changes already in this set.
-func (p *changeSet) newDraft(t *image.Topic, partitionIndex int32) *partitionDraft {
-	old := p.changed[cluster.TopicPartition{Topic: t.ID, Partition: partitionIndex}]
+func (c *changeSet) newDraft(t *image.Topic, partitionIndex int32) *partitionDraft {
+	old := c.changed[cluster.TopicPartition{Topic: t.ID, Partition: partitionIndex}]
 	if old == nil {
 		old = t.Partitions[partitionIndex]
 	}
-	return &partitionDraft{Partition: *old, old: old, topic: t, number: partitionIndex, settings: p.electionSettings(t), set: p}
+	return &partitionDraft{Partition: *old, old: old, topic: t, number: partitionIndex, settings: c.electionSettings(t), set: c}
 }
 
 // draftByName is like newDraft, but looks the topic up by name and returns an error if the partition does not exist.
-func (p *changeSet) draftByName(topic string, partitionIndex int32) (*partitionDraft, error) {
-	t, ok := p.c.img.Topic(topic)
+func (c *changeSet) draftByName(topic string, partitionIndex int32) (*partitionDraft, error) {
+	t, ok := c.c.img.Topic(topic)
 	if !ok {
 		return nil, request.Refuse(request.ErrUnknownTopic, "The topic '%s' does not exist.", topic)
 	}
 	if partitionIndex < 0 || int(partitionIndex) >= len(t.Partitions) {
 		return nil, request.Refuse(request.ErrUnknownTopic, "The topic '%s' has no partition %d.", topic, partitionIndex)
 	}
-	return p.newDraft(t, partitionIndex), nil
+	return c.newDraft(t, partitionIndex), nil
 }
 
 // add chooses the leader and ISR of the edited partition d, and adds the resulting change, if any, to the set.
-func (p *changeSet) add(d *partitionDraft) {
+func (c *changeSet) add(d *partitionDraft) {
 	d.applyElectionRules()
 	change, ok := d.toChange()
 	if !ok {
 		return
 	}
-	p.pack.add(d.topic.ID, change)
-	p.changed[cluster.TopicPartition{Topic: d.topic.ID, Partition: d.number}] = &d.Partition
-	p.trackFinishedThrottledReassignment(d)
+	c.pack.add(d.topic.ID, change)
+	c.changed[cluster.TopicPartition{Topic: d.topic.ID, Partition: d.number}] = &d.Partition
+	c.trackFinishedThrottledReassignment(d)
 	if d.uncleanly {
-		p.c.log.Warn("unclean leader election: records that the new leader lacks are lost",
+		c.c.log.Warn("unclean leader election: records that the new leader lacks are lost",
 			"topic", d.topic.Name, "partition", d.number, "leader", d.Leader)
 	}
 }
 
 // propose proposes the collected changes. The set must not be used afterwards.
-func (p *changeSet) propose() error {
-	return p.c.propose(append(p.pack.records(), p.throttleRemovalRecords()...))
+func (c *changeSet) propose() error {
+	return c.c.propose(append(c.pack.records(), c.throttleRemovalRecords()...))
 }
 
 // reconcilePartitions proposes the partition changes, such as elections, that the brokers' current states require, up to a size
@@ -134,16 +134,16 @@ func (c *Controller) reconcileAllPartitions() error {
 }
 
 // needsNoChange is a cheap check that reconciliation can skip a partition.
-func (p *changeSet) needsNoChange(part *image.Partition, settings config.Election) bool {
+func (c *changeSet) needsNoChange(part *image.Partition, settings config.Election) bool {
 	// A short ISR is settled if it needs no ELR and the other replicas are on record. Only its leader can expand it.
 	settled := len(part.ISR) == len(part.Replicas) || len(part.ISR)+len(part.OutOfSync) == len(part.Replicas) &&
 		len(part.ISR) >= int(part.MinISR) && len(part.ELR) == 0 && !planted.On(planted.CountWipedFollower)
 	if part.Leader == cluster.NoBroker || !settled || part.Reassigning() ||
-		p.clustered && part.MinISR != minISR(p.c.img, settings, len(part.Replicas)) {
+		c.clustered && part.MinISR != minISR(c.c.img, settings, len(part.Replicas)) {
 		return false
 	}
 	return !slices.ContainsFunc(part.ISR, func(id cluster.BrokerID) bool {
-		b := p.brokers[id]
+		b := c.brokers[id]
 		return b == nil || !b.Active() || len(b.OfflineDirs) > 0 || part.FailedOn(b)
 	})
 }
@@ -157,30 +157,30 @@ type recordPacker struct {
 	size   int
 }
 
-func (k *recordPacker) full() bool { return k.bytes >= k.limits.reconcileBytes }
+func (r *recordPacker) full() bool { return r.bytes >= r.limits.reconcileBytes }
 
-func (k *recordPacker) add(topic cluster.TopicID, c command.PartitionChange) {
-	if k.open.Topic != topic || k.size >= k.limits.changesBytes {
-		k.flush()
-		k.open = command.PartitionsChanged{Topic: topic}
+func (r *recordPacker) add(topic cluster.TopicID, c command.PartitionChange) {
+	if r.open.Topic != topic || r.size >= r.limits.changesBytes {
+		r.flush()
+		r.open = command.PartitionsChanged{Topic: topic}
 	}
 	size := 4*5 + 5*(1+len(c.ISR)+len(c.ELR)+len(c.LastKnownELR))
 	if c.Layout != nil {
 		size += 16 + 52*len(c.Layout.Replicas)
 	}
-	k.open.Changes = append(k.open.Changes, c)
-	k.size += size
-	k.bytes += size
+	r.open.Changes = append(r.open.Changes, c)
+	r.size += size
+	r.bytes += size
 }
 
-func (k *recordPacker) flush() {
-	if len(k.open.Changes) > 0 {
-		k.out = append(k.out, k.open)
+func (r *recordPacker) flush() {
+	if len(r.open.Changes) > 0 {
+		r.out = append(r.out, r.open)
 	}
-	k.open, k.size = command.PartitionsChanged{}, 0
+	r.open, r.size = command.PartitionsChanged{}, 0
 }
 
-func (k *recordPacker) records() []command.Record {
-	k.flush()
-	return k.out
+func (r *recordPacker) records() []command.Record {
+	r.flush()
+	return r.out
 }

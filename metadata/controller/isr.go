@@ -30,23 +30,23 @@ func (c *Controller) changeISR(r request.ChangeISR) (request.Result, error) {
 
 // changeISR applies a leader's ISR proposal. It raises the partition epoch even if the ISR is unchanged. A leader relies on this
 // to invalidate an earlier proposal for which it got no response.
-func (p *changeSet) changeISR(r request.ChangeISR) (state request.PartitionState, err error) {
-	if _, err := p.c.requireBrokerWithEpoch(r.Broker, r.BrokerEpoch); err != nil {
+func (c *changeSet) changeISR(r request.ChangeISR) (state request.PartitionState, err error) {
+	if _, err := c.c.requireBrokerWithEpoch(r.Broker, r.BrokerEpoch); err != nil {
 		return state, err
 	}
-	t, _, ok := p.c.img.Partition(r.Partition)
+	t, _, ok := c.c.img.Partition(r.Partition)
 	if !ok {
-		if _, known := p.c.img.TopicByID(r.Partition.Topic); !known {
+		if _, known := c.c.img.TopicByID(r.Partition.Topic); !known {
 			return state, request.Refuse(request.ErrUnknownTopicID, "This server does not host this topic ID.")
 		}
 		return state, request.Refuse(request.ErrUnknownTopic, "This server does not host this topic-partition.")
 	}
-	d := p.newDraft(t, r.Partition.Partition)
+	d := c.newDraft(t, r.Partition.Partition)
 	if err := d.checkISRProposal(r); err != nil {
 		return state, err
 	}
 	d.ISR, d.forced = slices.Clone(r.ISR), true
-	p.add(d)
+	c.add(d)
 	return request.PartitionState{Leader: d.Leader, LeaderEpoch: d.LeaderEpoch, PartitionEpoch: d.PartitionEpoch, ISR: d.ISR}, nil
 }
 

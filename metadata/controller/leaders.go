@@ -79,14 +79,14 @@ func (c *Controller) balanceLeaders() {
 
 // electPreferredLeaders moves leadership to preferred replicas until limitReached returns true. It returns how many leaders
 // moved.
-func (p *changeSet) electPreferredLeaders(limitReached func() bool) (moved int) {
-	for t := range p.c.img.Topics() {
+func (c *changeSet) electPreferredLeaders(limitReached func() bool) (moved int) {
+	for t := range c.c.img.Topics() {
 		for n, part := range t.Partitions {
 			if part.Leader == part.Replicas[0] || part.Reassigning() || limitReached() {
 				continue
 			}
-			if d := p.newDraft(t, int32(n)); d.electPreferred() {
-				p.add(d)
+			if d := c.newDraft(t, int32(n)); d.electPreferred() {
+				c.add(d)
 				moved++
 			}
 		}

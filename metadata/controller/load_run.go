@@ -94,33 +94,33 @@ func anyHasReplicas(img *image.Image, brokers []cluster.BrokerID) bool {
 
 // continueLoadRun does one tick's work on a rebalance by load. A repair ends the run at once. The next tick then takes
 // the running moves back, unless the repair keeps them.
-func (s *replicaMoveTick) continueLoadRun(brokerJoined bool) {
-	c, run := s.c, &s.c.mover.run
+func (r *replicaMoveTick) continueLoadRun(brokerJoined bool) {
+	c, run := r.c, &r.c.mover.run
 	switch {
-	case anyHasReplicas(c.img, s.leaving):
-		s.endLoadRun("a broker must be emptied first")
+	case anyHasReplicas(c.img, r.leaving):
+		r.endLoadRun("a broker must be emptied first")
 		return
 	case brokerJoined:
-		s.endLoadRun("a new broker gets its replicas first")
+		r.endLoadRun("a new broker gets its replicas first")
 		return
-	case len(run.pending) > 0 && !slices.Equal(run.members, moves.Members(c.img, s.leaving)):
+	case len(run.pending) > 0 && !slices.Equal(run.members, moves.Members(c.img, r.leaving)):
 		run.stop("a broker has stopped, joined or changed")
 	}
-	run.pending = s.startMoves(run.pending)
+	run.pending = r.startMoves(run.pending)
 	// The run ends in a tick that changes no partition, so that the image shows the outcome.
-	if len(run.pending)+len(s.Moving)+len(s.changeSet().changed) > 0 {
+	if len(run.pending)+len(r.Moving)+len(r.changeSet().changed) > 0 {
 		return
 	}
-	if s.changeSet().electPreferredLeaders(s.recordSizeLimitReached) > 0 {
+	if r.changeSet().electPreferredLeaders(r.recordSizeLimitReached) > 0 {
 		return
 	}
 	if missed := c.missedMoves(run.planned); missed > 0 {
 		run.stop(fmt.Sprintf("%d of its moves were taken back or had become impossible", missed))
 	}
 	if run.stopped == "" && len(run.planned) > 0 { // otherwise auto.rebalance.enable would begin by undoing the run
-		s.Balanced = union(s.Balanced, filter(c.brokersTakingReplicas(), run.covers))
+		r.Balanced = union(r.Balanced, filter(c.brokersTakingReplicas(), run.covers))
 	}
-	s.endLoadRun(run.stopped)
+	r.endLoadRun(run.stopped)
 }
 
 // covers reports whether the plan could give a broker replicas.
@@ -137,12 +137,12 @@ func (c *Controller) missedMoves(planned []request.PlannedMove) (missed int) {
 	return missed
 }
 
-func (s *replicaMoveTick) endLoadRun(stop string) {
-	s.records = s.c.endLoadRun(stop)
-	s.Rebalancing = false
-	s.c.mover.sizes = nil
-	if len(s.leaving) == 0 {
-		s.Rate = 0
+func (r *replicaMoveTick) endLoadRun(stop string) {
+	r.records = r.c.endLoadRun(stop)
+	r.Rebalancing = false
+	r.c.mover.sizes = nil
+	if len(r.leaving) == 0 {
+		r.Rate = 0
 	}
 }
 

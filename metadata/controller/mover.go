@@ -82,13 +82,13 @@ type Plan struct {
 }
 
 // discardPlan discards the planned replica moves after a rebalance or drain has changed.
-func (v *replicaMoveState) discardPlan(sizes request.Sizes) {
-	v.plan = nil
-	v.pendingPlan = nil
-	v.sizes = sizes
-	v.unknownRoom = nil
-	for id, o := range v.down {
-		v.down[id] = brokerOutage{since: o.since, accepted: true}
+func (r *replicaMoveState) discardPlan(sizes request.Sizes) {
+	r.plan = nil
+	r.pendingPlan = nil
+	r.sizes = sizes
+	r.unknownRoom = nil
+	for id, o := range r.down {
+		r.down[id] = brokerOutage{since: o.since, accepted: true}
 	}
 }
 

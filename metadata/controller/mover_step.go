@@ -38,58 +38,58 @@ type replicaMoveTick struct {
 	records   []command.Record // to propose with the changes
 }
 
-func (s *replicaMoveTick) changeSet() *changeSet {
-	if s.set == nil {
-		s.set = s.c.newChangeSet()
+func (r *replicaMoveTick) changeSet() *changeSet {
+	if r.set == nil {
+		r.set = r.c.newChangeSet()
 	}
-	return s.set
+	return r.set
 }
 
-func (s *replicaMoveTick) recordSizeLimitReached() bool {
-	return s.set != nil && s.set.pack.bytes >= maxMoveRecordBytesPerTick
+func (r *replicaMoveTick) recordSizeLimitReached() bool {
+	return r.set != nil && r.set.pack.bytes >= maxMoveRecordBytesPerTick
 }
 
-func (s *replicaMoveTick) propose() {
+func (r *replicaMoveTick) propose() {
 	var changes []command.Record
-	if s.set != nil {
-		changes = s.set.pack.records()
+	if r.set != nil {
+		changes = r.set.pack.records()
 	}
-	if s.c.proposeMovementState(s.Movement, append(changes, s.records...)) != nil { // appendCommand has logged the error
-		s.c.mover.plan = nil
+	if r.c.proposeMovementState(r.Movement, append(changes, r.records...)) != nil { // appendCommand has logged the error
+		r.c.mover.plan = nil
 	}
 }
 
 // pruneRunningMoves forgets the moves that have ended, and cancels those that are unwanted or cannot complete.
-func (s *replicaMoveTick) pruneRunningMoves() {
+func (r *replicaMoveTick) pruneRunningMoves() {
 	var running []request.Move
-	s.copying = map[cluster.BrokerID]int{}
-	for _, move := range s.Moving {
-		if _, own := s.c.img.MoveStartedByController(move.Partition); !own {
+	r.copying = map[cluster.BrokerID]int{}
+	for _, move := range r.Moving {
+		if _, own := r.c.img.MoveStartedByController(move.Partition); !own {
 			continue
 		}
-		t, _ := s.c.img.TopicByID(move.Partition.Topic)
-		d := s.changeSet().newDraft(t, move.Partition.Partition)
-		if (!s.isMoveStillNeeded(d) || s.moveCannotComplete(d)) && !s.recordSizeLimitReached() && d.cancelMove(move.From) {
-			s.changeSet().add(d)
+		t, _ := r.c.img.TopicByID(move.Partition.Topic)
+		d := r.changeSet().newDraft(t, move.Partition.Partition)
+		if (!r.isMoveStillNeeded(d) || r.moveCannotComplete(d)) && !r.recordSizeLimitReached() && d.cancelMove(move.From) {
+			r.changeSet().add(d)
 			continue
 		}
 		running = append(running, move)
-		s.countRunningReplicaCopies(d)
+		r.countRunningReplicaCopies(d)
 	}
-	s.Moving = running
+	r.Moving = running
 }
 
-func (s *replicaMoveTick) countRunningReplicaCopies(d *partitionDraft) {
+func (r *replicaMoveTick) countRunningReplicaCopies(d *partitionDraft) {
 	if d.Leader != cluster.NoBroker {
 		for _, id := range without(d.Adding, d.ISR) {
-			s.copying[id] += s.copyWeight(cluster.TopicPartition{Topic: d.topic.ID, Partition: d.number})
+			r.copying[id] += r.copyWeight(cluster.TopicPartition{Topic: d.topic.ID, Partition: d.number})
 		}
 	}
 }
 
 // copyWeight returns the cost of copying a partition, where a small partition costs 1. If sizes are unknown, all count as large.
-func (s *replicaMoveTick) copyWeight(tp cluster.TopicPartition) int {
-	if sizes := s.c.mover.sizes; sizes != nil && sizes[tp] < smallPartitionBytes {
+func (r *replicaMoveTick) copyWeight(tp cluster.TopicPartition) int {
+	if sizes := r.c.mover.sizes; sizes != nil && sizes[tp] < smallPartitionBytes {
 		return 1
 	}
 	return largePartitionCopyWeight
@@ -97,16 +97,16 @@ func (s *replicaMoveTick) copyWeight(tp cluster.TopicPartition) int {
 
 // isMoveStillNeeded reports whether a running move is still needed by a rebalance or drain. A new controller cannot
 // tell how long a broker has been down, so it keeps the moves that replace that broker's replicas.
-func (s *replicaMoveTick) isMoveStillNeeded(d *partitionDraft) bool {
-	return s.Rebalancing || slices.ContainsFunc(d.Removing, func(id cluster.BrokerID) bool {
-		return slices.Contains(s.leaving, id) || s.replacing && !d.isReplicaAvailable(id)
+func (r *replicaMoveTick) isMoveStillNeeded(d *partitionDraft) bool {
+	return r.Rebalancing || slices.ContainsFunc(d.Removing, func(id cluster.BrokerID) bool {
+		return slices.Contains(r.leaving, id) || r.replacing && !d.isReplicaAvailable(id)
 	})
 }
 
 // moveCannotComplete reports whether a move's target broker stays down or is leaving, or its directory has failed.
-func (s *replicaMoveTick) moveCannotComplete(d *partitionDraft) bool {
+func (r *replicaMoveTick) moveCannotComplete(d *partitionDraft) bool {
 	return slices.ContainsFunc(d.Adding, func(id cluster.BrokerID) bool {
-		return slices.Contains(s.leaving, id) || !d.isReplicaAvailable(id) && !s.c.isWaitingForDownBroker(id)
+		return slices.Contains(r.leaving, id) || !d.isReplicaAvailable(id) && !r.c.isWaitingForDownBroker(id)
 	})
 }
 
@@ -121,41 +121,41 @@ func (d *partitionDraft) cancelMove(originalReplicas []cluster.BrokerID) bool {
 }
 
 // startMoves starts planned moves within the concurrency limits, and returns those that must wait.
-func (s *replicaMoveTick) startMoves(planned []placement.Move) []placement.Move {
+func (r *replicaMoveTick) startMoves(planned []placement.Move) []placement.Move {
 	head := planned[:min(len(planned), maxMovesExaminedPerTick)]
-	waiting := slices.DeleteFunc(head, s.tryStartMove)
+	waiting := slices.DeleteFunc(head, r.tryStartMove)
 	rest := planned[len(head)-len(waiting):]
 	copy(rest, waiting)
 	return rest
 }
 
 // tryStartMove returns false if a move must wait, and true if it has started or is obsolete.
-func (s *replicaMoveTick) tryStartMove(move placement.Move) bool {
+func (r *replicaMoveTick) tryStartMove(move placement.Move) bool {
 	busy := func(id cluster.BrokerID) bool {
-		b, _ := s.c.img.Broker(id)
-		return s.copying[id] >= maxConcurrentCopiesPerBroker*largePartitionCopyWeight || !s.c.img.AcceptsNewReplicas(id) || !b.Active() || slices.Contains(s.leaving, id)
+		b, _ := r.c.img.Broker(id)
+		return r.copying[id] >= maxConcurrentCopiesPerBroker*largePartitionCopyWeight || !r.c.img.AcceptsNewReplicas(id) || !b.Active() || slices.Contains(r.leaving, id)
 	}
-	if s.recordSizeLimitReached() || slices.ContainsFunc(move.Added(), busy) {
+	if r.recordSizeLimitReached() || slices.ContainsFunc(move.Added(), busy) {
 		return false
 	}
-	d, err := s.changeSet().draftByName(move.Topic, move.Index)
+	d, err := r.changeSet().draftByName(move.Topic, move.Index)
 	if err != nil || d.Leader == cluster.NoBroker || !slices.Equal(d.TargetReplicas(), move.Replicas) {
 		return true
 	}
 	tp := cluster.TopicPartition{Topic: d.topic.ID, Partition: move.Index}
 	entry := request.Move{Partition: tp, From: move.Replicas, To: move.Target}
-	switch at := slices.IndexFunc(s.Moving, func(m request.Move) bool { return m.Partition == tp }); {
+	switch at := slices.IndexFunc(r.Moving, func(m request.Move) bool { return m.Partition == tp }); {
 	case at < 0 && d.Reassigning(): // a client has started this reassignment
 		return true
-	case !s.dirsAreOpen(move):
+	case !r.dirsAreOpen(move):
 		return true
-	case at < 0 && len(s.Moving) >= maxRunningReplicaMoves:
+	case at < 0 && len(r.Moving) >= maxRunningReplicaMoves:
 		return false
-	case s.changeSet().load.reserveReplicas(move.Topic, without(move.Target, d.Replicas)) != nil: // a target broker has reached its limit since the plan
+	case r.changeSet().load.reserveReplicas(move.Topic, without(move.Target, d.Replicas)) != nil: // a target broker has reached its limit since the plan
 		return true
 	case at >= 0:
-		entry.From = s.Moving[at].From
-		s.Moving = slices.Delete(s.Moving, at, at+1)
+		entry.From = r.Moving[at].From
+		r.Moving = slices.Delete(r.Moving, at, at+1)
 	}
 	added := without(move.Target, d.Replicas)
 	d.moveTo(move.Target)
@@ -164,21 +164,21 @@ func (s *replicaMoveTick) tryStartMove(move placement.Move) bool {
 			d.Dirs[slices.Index(d.Replicas, id)] = dir
 		}
 	}
-	if s.byLoad && len(added) == 0 { // this relieves a broker at once, so it does not wait for the copies
+	if r.byLoad && len(added) == 0 { // this relieves a broker at once, so it does not wait for the copies
 		d.electPreferred()
 	}
-	s.changeSet().add(d)
+	r.changeSet().add(d)
 	if d.Reassigning() {
-		s.Moving = append(s.Moving, entry)
-		s.countRunningReplicaCopies(d)
+		r.Moving = append(r.Moving, entry)
+		r.countRunningReplicaCopies(d)
 	}
 	return true
 }
 
 // dirsAreOpen reports whether the log directories that a plan has chosen still take replicas.
-func (s *replicaMoveTick) dirsAreOpen(move placement.Move) bool {
+func (r *replicaMoveTick) dirsAreOpen(move placement.Move) bool {
 	for id, dir := range move.Dirs {
-		if b, ok := s.c.img.Broker(id); !ok || !b.Online(dir) || s.c.img.Cordoned(dir) {
+		if b, ok := r.c.img.Broker(id); !ok || !b.Online(dir) || r.c.img.Cordoned(dir) {
 			return false
 		}
 	}
@@ -186,28 +186,28 @@ func (s *replicaMoveTick) dirsAreOpen(move placement.Move) bool {
 }
 
 // finishRebalanceOrDrain ends the rebalance or drain once a plan has found nothing to move.
-func (s *replicaMoveTick) finishRebalanceOrDrain(plan *Plan) {
-	c := s.c
+func (r *replicaMoveTick) finishRebalanceOrDrain(plan *Plan) {
+	c := r.c
 	if plan.idle {
-		s.Rate = 0
-		s.Drained = filter(s.Drained, c.isKnownNode)
+		r.Rate = 0
+		r.Drained = filter(r.Drained, c.isKnownNode)
 		c.mover.sizes = nil
 	}
-	if !s.Rebalancing {
+	if !r.Rebalancing {
 		return
 	}
 	// A broker that has just returned gets time to catch up, so that it gets its full share.
-	if s.changeSet().electPreferredLeaders(s.recordSizeLimitReached) > 0 || plan.catchingUp && c.now.Sub(c.mover.recovered) < downBrokerTimeout {
+	if r.changeSet().electPreferredLeaders(r.recordSizeLimitReached) > 0 || plan.catchingUp && c.now.Sub(c.mover.recovered) < downBrokerTimeout {
 		return
 	}
-	s.Rebalancing, s.Balanced = false, union(s.Balanced, c.brokersTakingReplicas())
-	if len(s.leaving) == 0 {
-		s.Rate, c.mover.sizes = 0, nil
+	r.Rebalancing, r.Balanced = false, union(r.Balanced, c.brokersTakingReplicas())
+	if len(r.leaving) == 0 {
+		r.Rate, c.mover.sizes = 0, nil
 		c.mover.figures = nil
 	}
 	if run := c.img.LoadRun(); run.Uneven {
 		run.Uneven = false
-		s.records = image.LoadRunRecords(run)
+		r.records = image.LoadRunRecords(run)
 	}
 	if plan.leftOut > 0 {
 		c.log.Warn("the rebalance has left out moves for which the disks have no room", "moves", plan.leftOut)

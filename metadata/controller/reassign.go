@@ -127,8 +127,8 @@ func (d *partitionDraft) completeReassignment() {
 }
 
 // needsMoreReplicas reports whether a partition belongs to an internal topic and has too few replicas.
-func (p *changeSet) needsMoreReplicas(t *image.Topic, part *image.Partition) bool {
-	return p.clustered && t.Internal && len(part.Removing) == 0 && len(part.Replicas) < p.defaults.InternalReplication(t.Name)
+func (c *changeSet) needsMoreReplicas(t *image.Topic, part *image.Partition) bool {
+	return c.clustered && t.Internal && len(part.Removing) == 0 && len(part.Replicas) < c.defaults.InternalReplication(t.Name)
 }
 
 // growReplication adds replicas on running brokers to an internal topic's partition that has too few. It rotates the replica list

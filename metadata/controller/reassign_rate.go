@@ -11,20 +11,20 @@ import (
 
 // trackFinishedThrottledReassignment adds d's topic to throttledTopics if d ends a reassignment and the topic has a throttle
 // rate.
-func (p *changeSet) trackFinishedThrottledReassignment(d *partitionDraft) {
+func (c *changeSet) trackFinishedThrottledReassignment(d *partitionDraft) {
 	ended := !d.Reassigning() && (d.old.Reassigning() || !slices.Equal(d.Replicas, d.old.Replicas))
-	if ended && d.topic.Configs[config.ReassignmentRateKey] != "" && !slices.Contains(p.throttledTopics, d.topic) {
-		p.throttledTopics = append(p.throttledTopics, d.topic)
+	if ended && d.topic.Configs[config.ReassignmentRateKey] != "" && !slices.Contains(c.throttledTopics, d.topic) {
+		c.throttledTopics = append(c.throttledTopics, d.topic)
 	}
 }
 
 // throttleRemovalRecords deletes reassignment.throttled.rate from each topic whose last reassignment
 // ends in this change set. The client that set the rate may be gone by then.
-func (p *changeSet) throttleRemovalRecords() (records []command.Record) {
-	for _, t := range p.throttledTopics {
+func (c *changeSet) throttleRemovalRecords() (records []command.Record) {
+	for _, t := range c.throttledTopics {
 		moving := false
 		for n, part := range t.Partitions {
-			if changed := p.changed[cluster.TopicPartition{Topic: t.ID, Partition: int32(n)}]; changed != nil {
+			if changed := c.changed[cluster.TopicPartition{Topic: t.ID, Partition: int32(n)}]; changed != nil {
 				part = changed
 			}
 			moving = moving || part.Reassigning()

@@ -79,8 +79,8 @@ func ACLFilterExclusion(f access.Filter) RecoveryExclusion {
 }
 
 // filter returns the filter of an exclusion that is kept as text.
-func (m RecoveryExclusion) filter() (f access.Filter, ok bool) {
-	text, ok := strings.CutPrefix(string(m), aclFilterExclusionPrefix)
+func (r RecoveryExclusion) filter() (f access.Filter, ok bool) {
+	text, ok := strings.CutPrefix(string(r), aclFilterExclusionPrefix)
 	return f, ok && json.Unmarshal([]byte(text), &f) == nil
 }
 

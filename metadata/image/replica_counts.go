@@ -27,9 +27,9 @@ func (i *Image) ReplicaCounts(id cluster.BrokerID) ReplicaCounts { return i.tota
 func (i *Image) ReplicasIn(dir cluster.DirectoryID) int { return i.totals.dirs[dir] }
 
 // add adds delta, which may be negative, to the counts of every broker and log directory that has a replica of p.
-func (h *replicaTotals) add(t *Topic, p *Partition, delta int) {
+func (r *replicaTotals) add(t *Topic, p *Partition, delta int) {
 	for at, id := range p.Replicas {
-		held := h.brokers[id]
+		held := r.brokers[id]
 		held.Replicas += delta
 		if cluster.IsInternalTopic(t.Name) {
 			held.Internal += delta
@@ -37,10 +37,10 @@ func (h *replicaTotals) add(t *Topic, p *Partition, delta int) {
 		if at == 0 {
 			held.Preferred += delta
 		}
-		setCount(&h.brokers, id, held)
+		setCount(&r.brokers, id, held)
 	}
 	for _, dir := range p.Dirs {
-		setCount(&h.dirs, dir, h.dirs[dir]+delta)
+		setCount(&r.dirs, dir, r.dirs[dir]+delta)
 	}
 }
 
@@ -59,25 +59,25 @@ func setCount[K, V comparable](m *map[K]V, key K, count V) {
 	}
 }
 
-// withChanges returns the totals after the changes, and leaves h as it is.
-func (h replicaTotals) withChanges(changes []TopicChange) replicaTotals {
+// withChanges returns the totals after the changes, and leaves r as it is.
+func (r replicaTotals) withChanges(changes []TopicChange) replicaTotals {
 	if len(changes) == 0 {
-		return h
+		return r
 	}
-	h = replicaTotals{maps.Clone(h.brokers), maps.Clone(h.dirs)}
+	r = replicaTotals{maps.Clone(r.brokers), maps.Clone(r.dirs)}
 	for _, c := range changes {
 		if c.New == nil {
 			for _, p := range c.Old.Partitions {
-				h.add(c.Old, p, -1)
+				r.add(c.Old, p, -1)
 			}
 			continue
 		}
 		for _, n := range c.Partitions {
-			h.add(c.New, c.New.Partitions[n], 1)
+			r.add(c.New, c.New.Partitions[n], 1)
 			if c.Old != nil && int(n) < len(c.Old.Partitions) {
-				h.add(c.Old, c.Old.Partitions[n], -1)
+				r.add(c.Old, c.Old.Partitions[n], -1)
 			}
 		}
 	}
-	return h
+	return r
 }

@@ -40,8 +40,8 @@ func (r raftMembers) planVoterReplacement(drained []cluster.BrokerID) (b voterRe
 
 // votersAfterDrain returns how many voters the quorum has after a drain, or false if too few nodes can vote. An even count
 // of four or more may drop by one, because the quorum then still tolerates the same number of failures.
-func (b voterReplacementPlan) votersAfterDrain(currentVoters int) (int, bool) {
-	able := len(b.staying) + len(b.replacements)
+func (v voterReplacementPlan) votersAfterDrain(currentVoters int) (int, bool) {
+	able := len(v.staying) + len(v.replacements)
 	if able == currentVoters-1 && currentVoters >= 4 && currentVoters%2 == 0 {
 		return able, true
 	}

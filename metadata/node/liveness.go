@@ -53,44 +53,44 @@ func newLiveness(n *Node) *livenessMonitor {
 // Incarnation identifies this run of the process. The broker must register with it.
 func (n *Node) Incarnation() cluster.IncarnationID { return n.live.incarnation }
 
-func (v *livenessMonitor) serveLivenessStream(c net.Conn, _ peer.Identity) {
+func (l *livenessMonitor) serveLivenessStream(c net.Conn, _ peer.Identity) {
 	defer c.Close()
-	defer context.AfterFunc(v.ctx, func() { _ = c.Close() })()
-	if v.ctx.Err() != nil {
+	defer context.AfterFunc(l.ctx, func() { _ = c.Close() })()
+	if l.ctx.Err() != nil {
 		return
 	}
-	v.inboundConnects.wake()
-	if _, err := c.Write(v.incarnation[:]); err == nil {
+	l.inboundConnects.wake()
+	if _, err := c.Write(l.incarnation[:]); err == nil {
 		answerPings(c)
 	}
 }
 
 // run keeps one watcher for each other node of the image.
-func (v *livenessMonitor) run() {
-	defer v.cancel()
+func (l *livenessMonitor) run() {
+	defer l.cancel()
 	watched := map[peer.Endpoint]context.CancelFunc{}
 	for {
-		moved := v.n.indexAdvanced.next()
-		others := v.n.otherEndpoints()
+		moved := l.n.indexAdvanced.next()
+		others := l.n.otherEndpoints()
 		for to, cancel := range watched {
 			if !slices.Contains(others, to) {
 				cancel()
 				delete(watched, to)
-				v.update(to.Node, func(e *livenessEvidence) { *e = livenessEvidence{} })
+				l.update(to.Node, func(e *livenessEvidence) { *e = livenessEvidence{} })
 			}
 		}
 		for _, to := range others {
 			if watched[to] == nil {
-				ctx, cancel := context.WithCancel(v.ctx)
+				ctx, cancel := context.WithCancel(l.ctx)
 				watched[to] = cancel
-				v.wg.Go(func() { v.watchNode(ctx, to) })
+				l.wg.Go(func() { l.watchNode(ctx, to) })
 			}
 		}
 		select {
 		case <-moved:
-		case <-v.ctx.Done():
+		case <-l.ctx.Done():
 			return
-		case <-v.n.failed:
+		case <-l.n.failed:
 			return
 		}
 	}
@@ -106,15 +106,15 @@ func (n *Node) otherEndpoints() (all []peer.Endpoint) {
 	return all
 }
 
-func (v *livenessMonitor) watchNode(ctx context.Context, to peer.Endpoint) {
+func (l *livenessMonitor) watchNode(ctx context.Context, to peer.Endpoint) {
 	for {
-		visited, began := v.inboundConnects.next(), time.Now()
-		err := v.connectAndWaitUntilClosed(ctx, to)
+		visited, began := l.inboundConnects.next(), time.Now()
+		err := l.connectAndWaitUntilClosed(ctx, to)
 		if ctx.Err() != nil {
 			return
 		}
 		pause, died := livenessProbeInterval, false
-		v.update(to.Node, func(e *livenessEvidence) {
+		l.update(to.Node, func(e *livenessEvidence) {
 			if err == nil {
 				e.open, e.closed = false, time.Now()
 				return
@@ -125,12 +125,12 @@ func (v *livenessMonitor) watchNode(ctx context.Context, to peer.Endpoint) {
 			}
 		})
 		if isConnectionRefused(err) {
-			for _, other := range v.referenceNodes(v.n.voterServers(), to.Node) {
-				v.pingUnlessAnsweredSince(other, time.Now().Add(-pingReplyValidFor)) // livenessEvidence.incarnationEnded needs a fresh echo
+			for _, other := range l.referenceNodes(l.n.voterServers(), to.Node) {
+				l.pingUnlessAnsweredSince(other, time.Now().Add(-pingReplyValidFor)) // livenessEvidence.incarnationEnded needs a fresh echo
 			}
 		}
 		if died {
-			v.onNodeDied(to.Node)
+			l.onNodeDied(to.Node)
 		}
 		if pause == livenessProbeInterval {
 			visited = nil
@@ -145,8 +145,8 @@ func (v *livenessMonitor) watchNode(ctx context.Context, to peer.Endpoint) {
 }
 
 // connectAndWaitUntilClosed opens a liveness connection to a node and blocks until it closes. It returns an error only if opening fails.
-func (v *livenessMonitor) connectAndWaitUntilClosed(ctx context.Context, to peer.Endpoint) error {
-	c, _, err := v.n.cfg.Mesh.Open(ctx, to, livenessStreamName)
+func (l *livenessMonitor) connectAndWaitUntilClosed(ctx context.Context, to peer.Endpoint) error {
+	c, _, err := l.n.cfg.Mesh.Open(ctx, to, livenessStreamName)
 	if err != nil {
 		return err
 	}
@@ -157,58 +157,58 @@ func (v *livenessMonitor) connectAndWaitUntilClosed(ctx context.Context, to peer
 		return err
 	}
 	unnoticed := false
-	v.update(to.Node, func(e *livenessEvidence) {
-		v.streams[to.Node] = c
+	l.update(to.Node, func(e *livenessEvidence) {
+		l.streams[to.Node] = c
 		e.pinged = time.Time{}
 		e.opened = time.Now()
 		known := !e.downSince.IsZero()
 		unnoticed = e.recordConnect(run) && !known
 	})
 	if unnoticed {
-		v.onNodeDied(to.Node)
+		l.onNodeDied(to.Node)
 	}
-	v.readPingReplies(to.Node, c)
+	l.readPingReplies(to.Node, c)
 	return nil
 }
 
-func (v *livenessMonitor) onNodeDied(id cluster.BrokerID) {
-	v.deaths.wake()
-	v.wg.Go(func() { v.n.triggerEarlyElection(v.ctx, id) })
+func (l *livenessMonitor) onNodeDied(id cluster.BrokerID) {
+	l.deaths.wake()
+	l.wg.Go(func() { l.n.triggerEarlyElection(l.ctx, id) })
 }
 
-func (v *livenessMonitor) update(id cluster.BrokerID, change func(*livenessEvidence)) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	e := v.nodes[id]
+func (l *livenessMonitor) update(id cluster.BrokerID, change func(*livenessEvidence)) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	e := l.nodes[id]
 	change(&e)
-	v.nodes[id] = e
+	l.nodes[id] = e
 }
 
-func (v *livenessMonitor) evidenceFor(id cluster.BrokerID) livenessEvidence {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	return v.nodes[id]
+func (l *livenessMonitor) evidenceFor(id cluster.BrokerID) livenessEvidence {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.nodes[id]
 }
 
 // processEnded reports whether a broker's process is known to have exited. To rule out a network partition, this node must have
 // reached a majority of the voters in the meantime. A sole voter must instead have reached another observer, if there is one.
-func (v *livenessMonitor) processEnded(b *image.Broker) bool {
-	e := v.evidenceFor(b.ID)
+func (l *livenessMonitor) processEnded(b *image.Broker) bool {
+	e := l.evidenceFor(b.ID)
 	if !e.down() {
 		return e.incarnationEnded(b.Incarnation, nil, 0)
 	}
-	voters := v.n.voterServers()
+	voters := l.n.voterServers()
 	var others []livenessEvidence
-	for _, id := range v.referenceNodes(voters, b.ID) {
-		others = append(others, v.evidenceFor(id))
+	for _, id := range l.referenceNodes(voters, b.ID) {
+		others = append(others, l.evidenceFor(id))
 	}
 	return e.incarnationEnded(b.Incarnation, others, max(len(voters)/2, min(len(others), 1)))
 }
 
 // referenceNodes returns the nodes whose answers show that this node is not cut off while suspect refuses connections.
-func (v *livenessMonitor) referenceNodes(voters map[cluster.BrokerID]string, suspect cluster.BrokerID) (ids []cluster.BrokerID) {
-	for _, node := range v.n.Image().Nodes() {
-		if node.ID != suspect && node.ID != v.n.id && (voters[node.ID] != "" || len(voters) == 1) {
+func (l *livenessMonitor) referenceNodes(voters map[cluster.BrokerID]string, suspect cluster.BrokerID) (ids []cluster.BrokerID) {
+	for _, node := range l.n.Image().Nodes() {
+		if node.ID != suspect && node.ID != l.n.id && (voters[node.ID] != "" || len(voters) == 1) {
 			ids = append(ids, node.ID)
 		}
 	}
@@ -216,13 +216,13 @@ func (v *livenessMonitor) referenceNodes(voters map[cluster.BrokerID]string, sus
 }
 
 // recordRequest records the time of a heartbeat or registration, which proves its broker alive.
-func (v *livenessMonitor) recordRequest(req request.Request) {
+func (l *livenessMonitor) recordRequest(req request.Request) {
 	heard := func(e *livenessEvidence) { e.heard = time.Now() }
 	switch r := req.(type) {
 	case request.Heartbeat:
-		v.update(r.Broker, heard)
+		l.update(r.Broker, heard)
 	case request.RegisterBroker:
-		v.update(r.Broker, heard)
+		l.update(r.Broker, heard)
 	}
 }
 

@@ -58,14 +58,14 @@ func leadsAnyPartition(img *image.Image, id cluster.BrokerID) bool {
 // pingUnlessAnsweredSince pings a node unless it has answered a later ping, and reports whether the caller should wait
 // for the reply. At most one ping is outstanding. The ping is needed because the kernel closes a dead
 // process's sockets one by one, so a client often notices the death before this node does.
-func (v *livenessMonitor) pingUnlessAnsweredSince(id cluster.BrokerID, since time.Time) (replyPending bool) {
+func (l *livenessMonitor) pingUnlessAnsweredSince(id cluster.BrokerID, since time.Time) (replyPending bool) {
 	var ping net.Conn
-	v.update(id, func(e *livenessEvidence) {
+	l.update(id, func(e *livenessEvidence) {
 		if !e.open || e.echoed.After(since) {
 			return
 		}
 		if e.pinged.IsZero() {
-			e.pinged, ping = time.Now(), v.streams[id]
+			e.pinged, ping = time.Now(), l.streams[id]
 		}
 		replyPending = time.Since(e.pinged) < pingReplyTimeout
 	})
@@ -76,12 +76,12 @@ func (v *livenessMonitor) pingUnlessAnsweredSince(id cluster.BrokerID, since tim
 }
 
 // readPingReplies returns when a node's presence stream ends.
-func (v *livenessMonitor) readPingReplies(id cluster.BrokerID, c net.Conn) {
-	for b := make([]byte, 1); ; v.echoes.wake() {
+func (l *livenessMonitor) readPingReplies(id cluster.BrokerID, c net.Conn) {
+	for b := make([]byte, 1); ; l.echoes.wake() {
 		if _, err := c.Read(b); err != nil {
 			return
 		}
-		v.update(id, func(e *livenessEvidence) { e.echoed, e.pinged = e.pinged, time.Time{} })
+		l.update(id, func(e *livenessEvidence) { e.echoed, e.pinged = e.pinged, time.Time{} })
 	}
 }
 

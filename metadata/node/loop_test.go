@@ -56,10 +56,10 @@ func heartbeatsUnderLoad(t *testing.T, controllerSync time.Duration) {
 	})
 }
 
-func (c trio) setSyncTimes(controller, followers time.Duration) {
-	c.boss.syncTime.Store(int64(controller))
-	c.a.syncTime.Store(int64(followers))
-	c.b.syncTime.Store(int64(followers))
+func (tr trio) setSyncTimes(controller, followers time.Duration) {
+	tr.boss.syncTime.Store(int64(controller))
+	tr.a.syncTime.Store(int64(followers))
+	tr.b.syncTime.Store(int64(followers))
 }
 
 func TestCloseDoesNotWaitForFollowersWithHungDisks(t *testing.T) {

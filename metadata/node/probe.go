@@ -46,9 +46,9 @@ type nodeInfo struct {
 }
 
 // isConfiguredVoter reports whether the node's own configuration makes it a voter.
-func (c *nodeInfo) isConfiguredVoter() bool { return slices.Contains(c.Voters, c.Node.ID) }
+func (n *nodeInfo) isConfiguredVoter() bool { return slices.Contains(n.Voters, n.Node.ID) }
 
-func (c *nodeInfo) raftServerID() string { return serverID(c.Node.ID, c.Node.Directory) }
+func (n *nodeInfo) raftServerID() string { return serverID(n.Node.ID, n.Node.Directory) }
 
 // probeResult is the node info or the error that a probe of one address returned.
 type probeResult struct {
@@ -59,8 +59,8 @@ type probeResult struct {
 }
 
 // otherClusterIdentity returns the node of another cluster that answered, if one did.
-func (s *probeResult) otherClusterIdentity() (peer.Identity, bool) {
-	if dial, ok := errors.AsType[*peer.DialError](s.err); ok && errors.Is(dial, peer.ErrOtherCluster) {
+func (p *probeResult) otherClusterIdentity() (peer.Identity, bool) {
+	if dial, ok := errors.AsType[*peer.DialError](p.err); ok && errors.Is(dial, peer.ErrOtherCluster) {
 		return dial.Found, true
 	}
 	return peer.Identity{}, false

@@ -37,13 +37,13 @@ type probeRound struct {
 }
 
 // otherNodes returns the infos of the other nodes that answered the probe, followed by extra, with one entry per node id.
-func (v *probeRound) otherNodes(extra ...nodeInfo) (infos []nodeInfo) {
+func (p *probeRound) otherNodes(extra ...nodeInfo) (infos []nodeInfo) {
 	add := func(c nodeInfo) {
-		if c.Node.ID != v.self.Node.ID && !slices.ContainsFunc(infos, func(o nodeInfo) bool { return o.Node.ID == c.Node.ID }) {
+		if c.Node.ID != p.self.Node.ID && !slices.ContainsFunc(infos, func(o nodeInfo) bool { return o.Node.ID == c.Node.ID }) {
 			infos = append(infos, c)
 		}
 	}
-	for _, s := range v.results {
+	for _, s := range p.results {
 		if s.err == nil {
 			add(s.info)
 		}
@@ -56,9 +56,9 @@ func (v *probeRound) otherNodes(extra ...nodeInfo) (infos []nodeInfo) {
 
 // findDuplicateID finds another process with this node's id at this node's address. A duplicate at a
 // different address detects the conflict itself.
-func (v *probeRound) findDuplicateID() (probeResult, bool) {
-	for _, s := range v.results {
-		if id := v.self.Node.ID; s.err == nil && s.at.Node == id && s.info.Node.ID == id && s.info.Process != v.self.Process {
+func (p *probeRound) findDuplicateID() (probeResult, bool) {
+	for _, s := range p.results {
+		if id := p.self.Node.ID; s.err == nil && s.at.Node == id && s.info.Node.ID == id && s.info.Process != p.self.Process {
 			return s, true
 		}
 	}
@@ -71,19 +71,19 @@ func duplicateIDError(id cluster.BrokerID, address string) error {
 
 // describeOtherCluster describes a node of another cluster. outnumbered says that most of the
 // other known nodes are in that cluster.
-func (v *probeRound) describeOtherCluster() (text string, outnumbered bool) {
+func (p *probeRound) describeOtherCluster() (text string, outnumbered bool) {
 	places, clusters := 0, map[string]int{}
-	for _, s := range v.results {
-		if s.at.Node != v.self.Node.ID && s.info.Process != v.self.Process {
+	for _, s := range p.results {
+		if s.at.Node != p.self.Node.ID && s.info.Process != p.self.Process {
 			places++
 		}
 	}
-	for _, s := range v.results {
+	for _, s := range p.results {
 		if found, ok := s.otherClusterIdentity(); ok && !outnumbered {
 			clusters[found.ClusterID]++
 			count := clusters[found.ClusterID]
 			text = fmt.Sprintf("node %d at %s belongs to another cluster, cluster.id %s", found.Node, s.at.Address, found.ClusterID)
-			outnumbered = 2*count > places || 2*count > len(v.self.Voters) && (count > 1 || !v.self.isConfiguredVoter()) && len(v.self.Voters) > 0
+			outnumbered = 2*count > places || 2*count > len(p.self.Voters) && (count > 1 || !p.self.isConfiguredVoter()) && len(p.self.Voters) > 0
 		}
 	}
 	return text, outnumbered
@@ -131,63 +131,63 @@ func describeMissingListener(from, to cluster.BrokerID, name string) string {
 
 // checkAgreesWithMajority decides whether this node must exit because its settings differ from other nodes'. It must
 // if it is in the minority. In a tie both sides wait, and then the node that started last exits.
-func (v *probeRound) checkAgreesWithMajority(others []nodeInfo, differ mismatchCheck) error {
+func (p *probeRound) checkAgreesWithMajority(others []nodeInfo, differ mismatchCheck) error {
 	with := 1
 	against := 0
 	newest := true
 	text := ""
 	for i := range others {
-		if d := differ(&v.self, &others[i]); d == "" {
+		if d := differ(&p.self, &others[i]); d == "" {
 			with++
 		} else {
 			against = against + 1
 			text = d
-			newest = newest && v.self.Uptime <= others[i].Uptime
+			newest = newest && p.self.Uptime <= others[i].Uptime
 		}
 	}
 	switch {
 	case against < with:
 		return nil
-	case against > with || newest && v.self.Uptime >= configMismatchTieBreakTimeout:
+	case against > with || newest && p.self.Uptime >= configMismatchTieBreakTimeout:
 		return configErrorf("%s", text)
 	}
 	return errors.New(text)
 }
 
-func (v *probeRound) brokers() []nodeInfo {
-	return slices.DeleteFunc(v.otherNodes(), func(c nodeInfo) bool { return len(c.Listeners) == 0 })
+func (p *probeRound) brokers() []nodeInfo {
+	return slices.DeleteFunc(p.otherNodes(), func(c nodeInfo) bool { return len(c.Listeners) == 0 })
 }
 
 // checkCompatible checks that a node without metadata agrees with the probed nodes on the clock, listeners, cluster and voters.
 // It returns a *ConfigError if the node must exit, and another error if the node should retry.
-func (v *probeRound) checkCompatible() error {
-	if err := v.checkAgreesWithMajority(v.otherNodes(), describeClockSkew); err != nil {
+func (p *probeRound) checkCompatible() error {
+	if err := p.checkAgreesWithMajority(p.otherNodes(), describeClockSkew); err != nil {
 		return err
 	}
-	if err := v.checkAgreesWithMajority(v.brokers(), describeListenerMismatch); err != nil {
+	if err := p.checkAgreesWithMajority(p.brokers(), describeListenerMismatch); err != nil {
 		return err
 	}
-	members := v.members()
+	members := p.members()
 	for _, c := range members {
 		if first := members[0]; c.ClusterID != first.ClusterID {
 			return fmt.Errorf("node %d belongs to cluster.id %s and node %d to %s; stop the one that is in the wrong cluster",
 				first.Node.ID, first.ClusterID, c.Node.ID, c.ClusterID)
 		}
 	}
-	if len(members) > 0 || !v.self.isConfiguredVoter() {
+	if len(members) > 0 || !p.self.isConfiguredVoter() {
 		return nil // the controller compares the voters
 	}
-	return v.checkAgreesWithMajority(slices.DeleteFunc(v.otherNodes(v.callers...), func(c nodeInfo) bool { return len(c.Voters) == 0 }), describeVoterMismatch)
+	return p.checkAgreesWithMajority(slices.DeleteFunc(p.otherNodes(p.callers...), func(c nodeInfo) bool { return len(c.Voters) == 0 }), describeVoterMismatch)
 }
 
 // members returns the other nodes that already belong to a cluster.
-func (v *probeRound) members() []nodeInfo {
-	return slices.DeleteFunc(v.otherNodes(), func(c nodeInfo) bool { return c.ClusterID == "" })
+func (p *probeRound) members() []nodeInfo {
+	return slices.DeleteFunc(p.otherNodes(), func(c nodeInfo) bool { return c.ClusterID == "" })
 }
 
 // controller returns the active controller, as the other nodes know it.
-func (v *probeRound) controller() (leader peer.Endpoint, ok bool) {
-	for _, s := range v.results {
+func (p *probeRound) controller() (leader peer.Endpoint, ok bool) {
+	for _, s := range p.results {
 		switch l := s.info.Leader; {
 		case l.Address == "":
 		case l.Node == s.info.Node.ID:
@@ -200,8 +200,8 @@ func (v *probeRound) controller() (leader peer.Endpoint, ok bool) {
 }
 
 // voterInfo returns the info of a node that answered at its own address.
-func (v *probeRound) voterInfo(id cluster.BrokerID) nodeInfo {
-	for _, s := range v.results {
+func (p *probeRound) voterInfo(id cluster.BrokerID) nodeInfo {
+	for _, s := range p.results {
 		if s.err == nil && s.at.Node == id && s.info.Node.ID == id {
 			return s.info
 		}
@@ -211,11 +211,11 @@ func (v *probeRound) voterInfo(id cluster.BrokerID) nodeInfo {
 
 // processAllowedToCreateCluster returns the process that this node allows to create the cluster. That is the voter with the lowest id,
 // provided that it is configured with the same voters and no probed node already belongs to a cluster.
-func (v *probeRound) processAllowedToCreateCluster() string {
-	if v.self.ClusterID != "" || !v.self.isConfiguredVoter() || len(v.members()) > 0 {
+func (p *probeRound) processAllowedToCreateCluster() string {
+	if p.self.ClusterID != "" || !p.self.isConfiguredVoter() || len(p.members()) > 0 {
 		return ""
 	}
-	if lowest := v.voterInfo(v.self.Voters[0]); slices.Equal(lowest.Voters, v.self.Voters) {
+	if lowest := p.voterInfo(p.self.Voters[0]); slices.Equal(lowest.Voters, p.self.Voters) {
 		return lowest.Process
 	}
 	return ""
@@ -223,21 +223,21 @@ func (v *probeRound) processAllowedToCreateCluster() string {
 
 // mayCreateCluster reports whether this node may create a new cluster: it must be the voter with the
 // lowest id, and every other voter must have no metadata and must have approved this process (D6).
-func (v *probeRound) mayCreateCluster() bool {
-	return v.self.ClusterID == "" && len(v.members()) == 0 && v.self.isConfiguredVoter() && v.self.Voters[0] == v.self.Node.ID &&
-		!slices.ContainsFunc(v.self.Voters[1:], func(id cluster.BrokerID) bool { return v.voterInfo(id).Founder != v.self.Process })
+func (p *probeRound) mayCreateCluster() bool {
+	return p.self.ClusterID == "" && len(p.members()) == 0 && p.self.isConfiguredVoter() && p.self.Voters[0] == p.self.Node.ID &&
+		!slices.ContainsFunc(p.self.Voters[1:], func(id cluster.BrokerID) bool { return p.voterInfo(id).Founder != p.self.Process })
 }
 
 // reachedOnlySelf reports whether every address leads to this process, under whatever name.
-func (v *probeRound) reachedOnlySelf() bool {
-	return v.self.ClusterID == "" && len(v.self.Voters) <= 1 &&
-		!slices.ContainsFunc(v.results, func(s probeResult) bool { return s.info.Process != v.self.Process })
+func (p *probeRound) reachedOnlySelf() bool {
+	return p.self.ClusterID == "" && len(p.self.Voters) <= 1 &&
+		!slices.ContainsFunc(p.results, func(s probeResult) bool { return s.info.Process != p.self.Process })
 }
 
 // describeProblems lists what is wrong at each address.
-func (v *probeRound) describeProblems() string {
+func (p *probeRound) describeProblems() string {
 	var all []string
-	for _, s := range v.results {
+	for _, s := range p.results {
 		where := s.at.Address
 		if s.at.Node != cluster.NoBroker {
 			where = fmt.Sprintf("node %d at %s", s.at.Node, where)
@@ -250,7 +250,7 @@ func (v *probeRound) describeProblems() string {
 			all = append(all, s.err.Error())
 		case errors.As(s.err, new(*net.DNSError)):
 			all = append(all, where+" has a name that does not resolve yet")
-		case s.err != nil && s.at.Node == v.self.Node.ID:
+		case s.err != nil && s.at.Node == p.self.Node.ID:
 			all = append(all, fmt.Sprintf("this node cannot reach itself at %s: make its entry in controller.quorum.voters match its controller listener", s.at.Address))
 		case errors.Is(s.err, peer.ErrNoGreeting) || isMethodNotServed(s.err):
 			all = append(all, where+" is starting, or that port is not its controller listener")
@@ -258,10 +258,10 @@ func (v *probeRound) describeProblems() string {
 			all = append(all, where+" does not answer")
 		case s.at.Node != cluster.NoBroker && s.info.Node.ID != s.at.Node:
 			all = append(all, fmt.Sprintf("%s answers as node %d: correct its node.id or controller.quorum.voters", where, s.info.Node.ID))
-		case s.info.ClusterID == "" && v.self.ClusterID != "":
+		case s.info.ClusterID == "" && p.self.ClusterID != "":
 			all = append(all, where+" is empty and cannot vote")
-		case describeVoterMismatch(&v.self, &s.info) != "":
-			all = append(all, describeVoterMismatch(&v.self, &s.info))
+		case describeVoterMismatch(&p.self, &s.info) != "":
+			all = append(all, describeVoterMismatch(&p.self, &s.info))
 		}
 	}
 	if len(all) == 0 {

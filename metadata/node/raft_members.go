@@ -65,8 +65,8 @@ func (r raftMembers) hasMajorityWithout(leaving raftMember) bool {
 	return 2*live > voters
 }
 
-func (s raftMember) couldVote() bool {
-	return !s.voter && !s.obsolete && !s.demoted && s.hasControllerRole && s.caughtUp
+func (r raftMember) couldVote() bool {
+	return !r.voter && !r.obsolete && !r.demoted && r.hasControllerRole && r.caughtUp
 }
 
 // nextChange returns the next Raft membership change to make, and the member that it applies to. configuredVoters is the number

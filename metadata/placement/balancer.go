@@ -47,8 +47,8 @@ func countsAreBalanced(count, brokers []int) bool {
 
 // evenOut moves partitions off the brokers with the highest counts, until no partition can move to a broker whose count is at
 // least two lower. Brokers with equal counts are ordered by tieBreakCounts.
-func (f *balancer) evenOut(countByBroker, tieBreakCounts []int) {
-	order, settled := slices.Clone(f.brokers), map[int]bool{}
+func (ba *balancer) evenOut(countByBroker, tieBreakCounts []int) {
+	order, settled := slices.Clone(ba.brokers), map[int]bool{}
 	for len(settled) < len(order) && !countsAreBalanced(countByBroker, order) {
 		slices.SortFunc(order, func(a, b int) int {
 			return cmp.Or(countByBroker[a]-countByBroker[b], tieBreakCounts[a]-tieBreakCounts[b], a-b)
@@ -57,7 +57,7 @@ func (f *balancer) evenOut(countByBroker, tieBreakCounts []int) {
 			if settled[from] {
 				continue
 			}
-			if countByBroker[from] >= countByBroker[order[0]]+2 && f.transferFrom(from, order, func(b int) bool { return countByBroker[b] <= countByBroker[from]-2 }) {
+			if countByBroker[from] >= countByBroker[order[0]]+2 && ba.transferFrom(from, order, func(b int) bool { return countByBroker[b] <= countByBroker[from]-2 }) {
 				break
 			}
 			settled[from] = true
@@ -66,7 +66,7 @@ func (f *balancer) evenOut(countByBroker, tieBreakCounts []int) {
 }
 
 // transferFrom moves one partition off a broker, along the shortest chain of moves that ends at a broker satisfying isTarget.
-func (f *balancer) transferFrom(fromBroker int, brokerOrder []int, isTarget func(b int) bool) bool {
+func (ba *balancer) transferFrom(fromBroker int, brokerOrder []int, isTarget func(b int) bool) bool {
 	reached := map[int]transfer{fromBroker: {}}
 	for queue := []int{fromBroker}; len(queue) > 0; queue = queue[1:] {
 		for _, last := range []bool{true, false} {
@@ -74,14 +74,14 @@ func (f *balancer) transferFrom(fromBroker int, brokerOrder []int, isTarget func
 				if _, seen := reached[to]; seen || isTarget(to) != last {
 					continue
 				}
-				h, ok := f.findTransfer(queue[0], to, reached)
+				h, ok := ba.findTransfer(queue[0], to, reached)
 				if !ok {
 					continue
 				}
 				reached[to], queue = h, append(queue, to)
 				if last {
 					for ; h.p != nil; h = reached[h.from] {
-						f.apply(h)
+						ba.apply(h)
 					}
 					return true
 				}
@@ -92,17 +92,17 @@ func (f *balancer) transferFrom(fromBroker int, brokerOrder []int, isTarget func
 }
 
 // findTransfer returns a partition that can pass between two brokers, and is not yet in the chain.
-func (f *balancer) findTransfer(from, to int, chain map[int]transfer) (transfer, bool) {
-	pair := from*len(f.holds) + to
-	if f.blocked[pair] {
+func (ba *balancer) findTransfer(from, to int, chain map[int]transfer) (transfer, bool) {
+	pair := from*len(ba.holds) + to
+	if ba.blocked[pair] {
 		return transfer{}, false
 	}
-	f.blocked[pair] = true
-	for _, p := range f.holds[from] {
-		if !f.allows(p, from, to) {
+	ba.blocked[pair] = true
+	for _, p := range ba.holds[from] {
+		if !ba.allows(p, from, to) {
 			continue
 		}
-		f.blocked[pair] = false
+		ba.blocked[pair] = false
 		h := chain[from]
 		for h.p != nil && h.p != p {
 			h = chain[h.from]
@@ -115,15 +115,15 @@ func (f *balancer) findTransfer(from, to int, chain map[int]transfer) (transfer,
 }
 
 // apply carries a transfer out, and returns a function that undoes it.
-func (f *balancer) apply(h transfer) (undo func()) {
+func (ba *balancer) apply(h transfer) (undo func()) {
 	pass := func(from, to int) {
-		f.l.move(h.p, from, to, f.why)
-		transfer{h.p, from, to}.passIn(f.holds)
+		ba.l.move(h.p, from, to, ba.why)
+		transfer{h.p, from, to}.passIn(ba.holds)
 	}
-	steps := f.l.steps
+	steps := ba.l.steps
 	pass(h.from, h.to)
 	return func() {
 		pass(h.to, h.from)
-		f.l.steps = steps
+		ba.l.steps = steps
 	}
 }

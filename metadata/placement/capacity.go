@@ -18,49 +18,49 @@ type ReplicaUsage struct{ Held, Limit int }
 type Capacity map[cluster.BrokerID]ReplicaUsage
 
 // Remaining returns how many more replicas of a topic a broker takes.
-func (r Capacity) Remaining(topic string, id cluster.BrokerID) int {
-	if f, limited := r[id]; limited && !cluster.IsInternalTopic(topic) {
+func (c Capacity) Remaining(topic string, id cluster.BrokerID) int {
+	if f, limited := c[id]; limited && !cluster.IsInternalTopic(topic) {
 		return max(f.Limit-f.Held, 0)
 	}
 	return math.MaxInt32
 }
 
 // Add counts n replicas of a topic on each of the brokers. n may be negative.
-func (r Capacity) Add(topic string, n int, brokers ...cluster.BrokerID) {
+func (c Capacity) Add(topic string, n int, brokers ...cluster.BrokerID) {
 	if cluster.IsInternalTopic(topic) {
 		return
 	}
 	for _, id := range brokers {
-		if f, limited := r[id]; limited {
-			r[id] = ReplicaUsage{f.Held + n, f.Limit}
+		if f, limited := c[id]; limited {
+			c[id] = ReplicaUsage{f.Held + n, f.Limit}
 		}
 	}
 }
 
 // Reserve reserves one replica for each entry in brokers, which may repeat. If they do not all fit, it
 // reserves nothing and returns the brokers that lack capacity.
-func (r Capacity) Reserve(topic string, brokers []cluster.BrokerID) (fullBrokers []cluster.BrokerID) {
+func (c Capacity) Reserve(topic string, brokers []cluster.BrokerID) (fullBrokers []cluster.BrokerID) {
 	wanted := map[cluster.BrokerID]int{}
 	for _, id := range brokers {
 		wanted[id]++
 	}
 	for _, id := range slices.Sorted(maps.Keys(wanted)) {
-		if wanted[id] > r.Remaining(topic, id) {
+		if wanted[id] > c.Remaining(topic, id) {
 			fullBrokers = append(fullBrokers, id)
 		}
 	}
 	if fullBrokers == nil {
-		r.Add(topic, 1, brokers...)
+		c.Add(topic, 1, brokers...)
 	}
 	return fullBrokers
 }
 
 // ExplainShortage returns sentences that state the limits of brokers that lack room, and the remedy.
-func (r Capacity) ExplainShortage(fullBrokers []cluster.BrokerID) string {
+func (c Capacity) ExplainShortage(fullBrokers []cluster.BrokerID) string {
 	const most = 5
 	var fills []string
 	for _, id := range fullBrokers[:min(len(fullBrokers), most)] {
-		fills = append(fills, fmt.Sprintf("broker %d holds %d and its limit is %d", id, r[id].Held, r[id].Limit))
+		fills = append(fills, fmt.Sprintf("broker %d holds %d and its limit is %d", id, c[id].Held, c[id].Limit))
 	}
 	if len(fullBrokers) > most {
 		fills = append(fills, fmt.Sprintf("%d more brokers lack room", len(fullBrokers)-most))

@@ -34,17 +34,17 @@ func (p *plannedPartition) followerTrafficAt(i int) float64 {
 }
 
 // copies reports whether the transfer moves a replica. Otherwise it only changes the leader.
-func (h transfer) copies() bool { return !slices.Contains(h.p.on, h.to) }
+func (t transfer) copies() bool { return !slices.Contains(t.p.on, t.to) }
 
 // leads reports whether the transfer takes the leadership along.
-func (h transfer) leads() bool { return h.p.on[0] == h.from }
+func (t transfer) leads() bool { return t.p.on[0] == t.from }
 
 // traffic returns what the transfer takes from one broker to the other.
-func (h transfer) traffic() float64 {
-	if h.copies() {
-		return h.p.trafficAt(slices.Index(h.p.on, h.from))
+func (t transfer) traffic() float64 {
+	if t.copies() {
+		return t.p.trafficAt(slices.Index(t.p.on, t.from))
 	}
-	return float64(h.p.Load.Led)
+	return float64(t.p.Load.Led)
 }
 
 // keepsReaders reports whether the consumers that read in a replica's rack still can after a transfer.
@@ -103,10 +103,10 @@ func (t *traffic) record(h transfer) {
 }
 
 // passIn moves the partition from one broker's list to the other's.
-func (h transfer) passIn(lists [][]*plannedPartition) {
-	at := slices.Index(lists[h.from], h.p)
-	lists[h.from] = slices.Delete(lists[h.from], at, at+1)
-	lists[h.to] = append(lists[h.to], h.p)
+func (t transfer) passIn(lists [][]*plannedPartition) {
+	at := slices.Index(lists[t.from], t.p)
+	lists[t.from] = slices.Delete(lists[t.from], at, at+1)
+	lists[t.to] = append(lists[t.to], t.p)
 }
 
 // boundMeans works out the least and the most traffic that each rack can have, and shares it among the rack's brokers.

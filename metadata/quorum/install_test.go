@@ -21,14 +21,14 @@ type interrupted struct {
 	before func()
 }
 
-func (m interrupted) Checkpoint(dir string) (uint64, error) {
-	m.before()
-	return m.Machine.Checkpoint(dir)
+func (i interrupted) Checkpoint(dir string) (uint64, error) {
+	i.before()
+	return i.Machine.Checkpoint(dir)
 }
 
-func (m interrupted) Restore(dir string) error {
-	m.before()
-	return m.Machine.Restore(dir)
+func (i interrupted) Restore(dir string) error {
+	i.before()
+	return i.Machine.Restore(dir)
 }
 
 // lossyPort loses the answers on the connections that are open when broken turns true.

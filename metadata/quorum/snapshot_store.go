@@ -267,104 +267,104 @@ type snapshotSink struct {
 }
 
 // ID implements raft.SnapshotSink, as do Write, Close and Cancel.
-func (k *snapshotSink) ID() string { return k.id }
+func (s *snapshotSink) ID() string { return s.id }
 
-func (k *snapshotSink) dir() string { return path.Join(k.temp, checkpointDirName) }
+func (s *snapshotSink) dir() string { return path.Join(s.temp, checkpointDirName) }
 
 // fromCheckpoint fills the snapshot from a folder that fn makes and syncs.
-func (k *snapshotSink) fromCheckpoint(fn func(dir string) (applied uint64, err error)) error {
-	applied, err := fn(k.dir())
+func (s *snapshotSink) fromCheckpoint(fn func(dir string) (applied uint64, err error)) error {
+	applied, err := fn(s.dir())
 	if err != nil {
 		return err
 	}
-	names, err := k.store.fs.List(k.dir())
+	names, err := s.store.fs.List(s.dir())
 	if err != nil {
 		return err
 	}
 	for _, name := range names {
-		info, err := k.store.fs.Stat(path.Join(k.dir(), name))
+		info, err := s.store.fs.Stat(path.Join(s.dir(), name))
 		if err != nil {
 			return err
 		}
-		k.meta.Files = append(k.meta.Files, snapshotFile{Name: name, Bytes: info.Bytes})
+		s.meta.Files = append(s.meta.Files, snapshotFile{Name: name, Bytes: info.Bytes})
 	}
-	k.meta.Applied = applied
-	k.filled = true
+	s.meta.Applied = applied
+	s.filled = true
 	return nil
 }
 
-func (k *snapshotSink) Write(p []byte) (int, error) {
-	if k.stream == nil {
-		if err := k.store.fs.MkdirAll(k.dir()); err != nil {
+func (s *snapshotSink) Write(p []byte) (int, error) {
+	if s.stream == nil {
+		if err := s.store.fs.MkdirAll(s.dir()); err != nil {
 			return 0, err
 		}
-		k.stream = &snapshotStreamWriter{fs: k.store.fs, dir: k.dir(), name: "metadata snapshot " + k.id}
+		s.stream = &snapshotStreamWriter{fs: s.store.fs, dir: s.dir(), name: "metadata snapshot " + s.id}
 	}
-	return k.stream.Write(p)
+	return s.stream.Write(p)
 }
 
-func (k *snapshotSink) Close() error {
-	if k.done {
+func (s *snapshotSink) Close() error {
+	if s.done {
 		return nil
 	}
-	if err := k.finish(); err != nil {
-		return errors.Join(err, k.Cancel())
+	if err := s.finish(); err != nil {
+		return errors.Join(err, s.Cancel())
 	}
-	k.done = true
-	k.store.removeOldSnapshots()
-	if !k.meta.Received || k.store.received == nil {
+	s.done = true
+	s.store.removeOldSnapshots()
+	if !s.meta.Received || s.store.received == nil {
 		return nil
 	}
 	// Reset the Raft log to this snapshot only if it is the newest. Resetting to an older snapshot would leave a gap in the log.
-	newest, _, _, err := k.store.newest()
-	if err != nil || newest != k.id {
+	newest, _, _, err := s.store.newest()
+	if err != nil || newest != s.id {
 		return err
 	}
-	return k.store.received(k.meta.Index, k.meta.Term)
+	return s.store.received(s.meta.Index, s.meta.Term)
 }
 
-func (k *snapshotSink) finish() error {
-	if k.stream != nil {
-		if err := k.stream.finish(); err != nil {
+func (s *snapshotSink) finish() error {
+	if s.stream != nil {
+		if err := s.stream.finish(); err != nil {
 			return err
 		}
-		k.meta.Applied = k.stream.applied
-		k.meta.Files = k.stream.files
-		k.meta.Received = true
-		k.filled = true
+		s.meta.Applied = s.stream.applied
+		s.meta.Files = s.stream.files
+		s.meta.Received = true
+		s.filled = true
 	}
-	if !k.filled {
-		return &CorruptError{Name: "metadata snapshot " + k.id, Cause: errStreamTruncated}
+	if !s.filled {
+		return &CorruptError{Name: "metadata snapshot " + s.id, Cause: errStreamTruncated}
 	}
-	k.meta.Bytes = snapshotStreamSize(k.meta.Files)
-	data, err := json.MarshalIndent(k.meta, "", "  ")
+	s.meta.Bytes = snapshotStreamSize(s.meta.Files)
+	data, err := json.MarshalIndent(s.meta, "", "  ")
 	if err != nil {
 		return err
 	}
-	if err := disk.WriteFileAtomic(k.store.fs, path.Join(k.temp, snapshotMetaFileName), append(data, '\n')); err != nil {
+	if err := disk.WriteFileAtomic(s.store.fs, path.Join(s.temp, snapshotMetaFileName), append(data, '\n')); err != nil {
 		return err
 	}
-	final := path.Join(k.store.dir, k.id)
-	if _, err := k.store.fs.Stat(final); err == nil { // a snapshot with the same index exists already
-		if err := k.store.fs.RemoveAll(k.temp); err != nil {
+	final := path.Join(s.store.dir, s.id)
+	if _, err := s.store.fs.Stat(final); err == nil { // a snapshot with the same index exists already
+		if err := s.store.fs.RemoveAll(s.temp); err != nil {
 			return err
 		}
 		return nil
 	}
-	if err := k.store.fs.Rename(k.temp, final); err != nil {
+	if err := s.store.fs.Rename(s.temp, final); err != nil {
 		return err
 	}
-	return k.store.fs.SyncDir(k.store.dir)
+	return s.store.fs.SyncDir(s.store.dir)
 }
 
-func (k *snapshotSink) Cancel() error {
-	if k.done {
+func (s *snapshotSink) Cancel() error {
+	if s.done {
 		return nil
 	}
-	k.done = true
+	s.done = true
 	var err error
-	if k.stream != nil {
-		err = k.stream.abort()
+	if s.stream != nil {
+		err = s.stream.abort()
 	}
-	return errors.Join(err, k.store.fs.RemoveAll(k.temp))
+	return errors.Join(err, s.store.fs.RemoveAll(s.temp))
 }

@@ -31,15 +31,15 @@ type noPeersLayer struct {
 
 var errNoPeers = errors.New("this node has no way to other voters")
 
-func (a *noPeersLayer) Accept() (net.Conn, error) {
-	<-a.closed
+func (n *noPeersLayer) Accept() (net.Conn, error) {
+	<-n.closed
 	return nil, net.ErrClosed
 }
 
-func (a *noPeersLayer) Dial(string, time.Duration) (net.Conn, error) { return nil, errNoPeers }
+func (n *noPeersLayer) Dial(string, time.Duration) (net.Conn, error) { return nil, errNoPeers }
 
-func (a *noPeersLayer) Close() error {
-	a.once.Do(func() { close(a.closed) })
+func (n *noPeersLayer) Close() error {
+	n.once.Do(func() { close(n.closed) })
 	return nil
 }
 

@@ -37,66 +37,66 @@ type segmentReader struct {
 
 var _ catalog.Reader = segmentReader{}
 
-func (p segmentReader) decode(b []byte) (catalog.Segment, error) {
+func (r segmentReader) decode(b []byte) (catalog.Segment, error) {
 	s, err := catalog.DecodeSegment(b)
 	if err != nil {
-		err = fmt.Errorf("segment of %s: %w", p.tp, err)
+		err = fmt.Errorf("segment of %s: %w", r.tp, err)
 	}
 	return s, err
 }
 
-func (p segmentReader) get(key []byte) (catalog.Segment, bool, error) {
-	b, ok, err := p.r.Get(key)
+func (r segmentReader) get(key []byte) (catalog.Segment, bool, error) {
+	b, ok, err := r.r.Get(key)
 	if err != nil || !ok {
 		return catalog.Segment{}, false, err
 	}
-	s, err := p.decode(b)
+	s, err := r.decode(b)
 	return s, err == nil, err
 }
 
-func (p segmentReader) summary() (catalog.Summary, error) {
-	b, ok, err := p.r.Get(store.SummaryKey(p.tp))
+func (r segmentReader) summary() (catalog.Summary, error) {
+	b, ok, err := r.r.Get(store.SummaryKey(r.tp))
 	if err != nil || !ok {
 		return catalog.NewSummary(), err
 	}
 	sum, err := catalog.DecodeSummary(b)
 	if err != nil {
-		err = fmt.Errorf("summary of %s: %w", p.tp, err)
+		err = fmt.Errorf("summary of %s: %w", r.tp, err)
 	}
 	return sum, err
 }
 
-func (p segmentReader) Segment(id cluster.SegmentID) (catalog.Segment, bool, error) {
-	if base, ok, err := liveBaseOffset(p.r, p.tp, id); err != nil {
+func (r segmentReader) Segment(id cluster.SegmentID) (catalog.Segment, bool, error) {
+	if base, ok, err := liveBaseOffset(r.r, r.tp, id); err != nil {
 		return catalog.Segment{}, false, err
 	} else if ok {
-		return p.get(store.LiveSegmentKey(p.tp, base))
+		return r.get(store.LiveSegmentKey(r.tp, base))
 	}
-	return p.get(store.NonLiveSegmentKey(p.tp, id))
+	return r.get(store.NonLiveSegmentKey(r.tp, id))
 }
 
-func (p segmentReader) LiveAtOrBefore(o cluster.Offset) (catalog.Segment, bool, error) {
+func (r segmentReader) LiveAtOrBefore(o cluster.Offset) (catalog.Segment, bool, error) {
 	if o < 0 {
 		return catalog.Segment{}, false, nil
 	}
-	e, ok, err := p.r.Last(store.LiveSegmentsUpTo(p.tp, o))
+	e, ok, err := r.r.Last(store.LiveSegmentsUpTo(r.tp, o))
 	if err != nil || !ok {
 		return catalog.Segment{}, false, err
 	}
-	s, err := p.decode(e.Value)
+	s, err := r.decode(e.Value)
 	return s, err == nil, err
 }
 
-func (p segmentReader) LiveFrom(o cluster.Offset) iter.Seq2[catalog.Segment, error] {
-	return p.scan(store.LiveSegmentsFrom(p.tp, o))
+func (r segmentReader) LiveFrom(o cluster.Offset) iter.Seq2[catalog.Segment, error] {
+	return r.scan(store.LiveSegmentsFrom(r.tp, o))
 }
 
-func (p segmentReader) scan(rng store.Range) iter.Seq2[catalog.Segment, error] {
+func (r segmentReader) scan(rng store.Range) iter.Seq2[catalog.Segment, error] {
 	return func(yield func(catalog.Segment, error) bool) {
-		for e, err := range p.r.Scan(rng) {
+		for e, err := range r.r.Scan(rng) {
 			var s catalog.Segment
 			if err == nil {
-				s, err = p.decode(e.Value)
+				s, err = r.decode(e.Value)
 			}
 			if err != nil {
 				yield(catalog.Segment{}, err)

@@ -146,7 +146,7 @@ type avroCanonicalizer struct {
 	sorted bool // sort the custom properties
 }
 
-func (l avroCanonicalizer) schema(tree any, enclosingNamespace string) any {
+func (a avroCanonicalizer) schema(tree any, enclosingNamespace string) any {
 	switch v := tree.(type) {
 	case string:
 		if namespace, short := splitName(v, enclosingNamespace); namespace == enclosingNamespace && namespace != "" && !slices.Contains(avroPrimitives, short) {
@@ -155,25 +155,25 @@ func (l avroCanonicalizer) schema(tree any, enclosingNamespace string) any {
 	case []any:
 		branches := make([]any, len(v))
 		for i := range v {
-			branches[i] = l.schema(v[i], enclosingNamespace)
+			branches[i] = a.schema(v[i], enclosingNamespace)
 		}
 		return branches
 	case *jsonObject:
 		switch kind, _ := v.values["type"].(string); kind {
 		case "record", "error", "enum", "fixed":
-			return l.namedType(v, enclosingNamespace)
+			return a.namedType(v, enclosingNamespace)
 		case "array", "map":
 			key := map[string]string{"array": "items", "map": "values"}[kind]
-			o := l.withKeysFirst(v, "type", key)
-			o.values[key] = l.schema(o.values[key], enclosingNamespace)
+			o := a.withKeysFirst(v, "type", key)
+			o.values[key] = a.schema(o.values[key], enclosingNamespace)
 			return o
 		default:
 			if len(v.keys) == 1 && slices.Contains(avroPrimitives, kind) {
 				return kind
 			}
-			o := l.withKeysFirst(v, "type")
+			o := a.withKeysFirst(v, "type")
 			if inner, ok := o.values["type"]; ok && kind == "" {
-				o.values["type"] = l.schema(inner, enclosingNamespace)
+				o.values["type"] = a.schema(inner, enclosingNamespace)
 			}
 			return o
 		}
@@ -181,7 +181,7 @@ func (l avroCanonicalizer) schema(tree any, enclosingNamespace string) any {
 	return tree
 }
 
-func (l avroCanonicalizer) namedType(v *jsonObject, enclosingNamespace string) *jsonObject {
+func (a avroCanonicalizer) namedType(v *jsonObject, enclosingNamespace string) *jsonObject {
 	name, ok := v.values["name"].(string)
 	namespace, written := v.values["namespace"].(string)
 	if !ok {
@@ -191,24 +191,24 @@ func (l avroCanonicalizer) namedType(v *jsonObject, enclosingNamespace string) *
 		namespace = enclosingNamespace
 	}
 	namespace, name = splitName(name, namespace)
-	v = l.withKeysFirst(v)
+	v = a.withKeysFirst(v)
 	v.set("name", name)
 	v.set("namespace", namespace)
 	if namespace == enclosingNamespace {
 		delete(v.values, "namespace")
 	}
-	o := l.withKeysFirst(v, "type", "name", "namespace", "doc", "fields", "symbols", "size", "default")
-	l.rewriteFields(o, namespace)
+	o := a.withKeysFirst(v, "type", "name", "namespace", "doc", "fields", "symbols", "size", "default")
+	a.rewriteFields(o, namespace)
 	return o
 }
 
-func (l avroCanonicalizer) rewriteFields(o *jsonObject, namespace string) {
+func (a avroCanonicalizer) rewriteFields(o *jsonObject, namespace string) {
 	if fields, ok := o.values["fields"].([]any); ok {
 		fields = slices.Clone(fields)
 		for i := range fields {
 			if field, ok := fields[i].(*jsonObject); ok {
-				field = l.withKeysFirst(field, "name", "type", "doc", "default", "order", "aliases")
-				fields[i], field.values["type"] = field, l.schema(field.values["type"], namespace)
+				field = a.withKeysFirst(field, "name", "type", "doc", "default", "order", "aliases")
+				fields[i], field.values["type"] = field, a.schema(field.values["type"], namespace)
 			}
 		}
 		o.values["fields"] = fields
@@ -216,9 +216,9 @@ func (l avroCanonicalizer) rewriteFields(o *jsonObject, namespace string) {
 }
 
 // withKeysFirst copies an object, with the given keys first.
-func (l avroCanonicalizer) withKeysFirst(v *jsonObject, first ...string) *jsonObject {
+func (a avroCanonicalizer) withKeysFirst(v *jsonObject, first ...string) *jsonObject {
 	rest := v.keys
-	if l.sorted {
+	if a.sorted {
 		rest = slices.Sorted(slices.Values(rest))
 	}
 	o := newJSONObject()

@@ -30,83 +30,83 @@ var avroPromotions = map[string][]string{
 }
 
 // matches compares a reader's and a writer's type, ignoring nested types. Namespaces matter only when matching an alias.
-func (d avroCompatChecker) matches(r, w *avro.SchemaNode) bool {
-	d.spendOnSearch((1 + len(r.Aliases)) * (16 + (len(r.Name)+len(w.Name))/4))
+func (a avroCompatChecker) matches(r, w *avro.SchemaNode) bool {
+	a.spendOnSearch((1 + len(r.Aliases)) * (16 + (len(r.Name)+len(w.Name))/4))
 	if r.Type != w.Type {
 		return slices.Contains(avroPromotions[r.Type], w.Type)
 	}
 	namespace, own := splitName(r.Name, "")
 	theirs, other := splitName(w.Name, "")
 	return own == other || slices.ContainsFunc(r.Aliases, func(alias string) bool {
-		d.spendOnSearch(16 + len(alias))
+		a.spendOnSearch(16 + len(alias))
 		return joinPath(splitName(alias, namespace)) == w.Name && (theirs != "" || namespace == "") // in Java, ".T" does not find T
 	})
 }
 
 // compare returns the first problem, or nil.
-func (d avroCompatChecker) compare(r, w *avro.SchemaNode) (p *Problem) {
-	d.mustSpend(1, 512) // charges for the stack, which recursive types can make deep
+func (a avroCompatChecker) compare(r, w *avro.SchemaNode) (p *Problem) {
+	a.mustSpend(1, 512) // charges for the stack, which recursive types can make deep
 	switch {
 	case w.Type == "union":
 		for i := 0; p == nil && i < len(w.Branches); i++ {
-			p = d.compare(r, &w.Branches[i])
+			p = a.compare(r, &w.Branches[i])
 		}
 		return p
 	case r.Type == "union":
 		p = &Problem{Reason: "the reader's union lacks the writer's " + abbreviate(unionTagOf(w))}
 		for i := 0; p != nil && i < len(r.Branches); i++ {
-			if d.matches(&r.Branches[i], w) {
-				p = d.compare(&r.Branches[i], w)
+			if a.matches(&r.Branches[i], w) {
+				p = a.compare(&r.Branches[i], w)
 			}
 		}
 		return p
-	case !d.matches(r, w):
+	case !a.matches(r, w):
 		return &Problem{Reason: fmt.Sprintf("incompatible types (the reader has %s, and the writer has %s)", describeAvroType(r), describeAvroType(w))}
 	case r.Type == "array":
-		return d.compare(r.Items, w.Items)
+		return a.compare(r.Items, w.Items)
 	case r.Type == "map":
-		return d.compare(r.Values, w.Values)
+		return a.compare(r.Values, w.Values)
 	case r.Size != w.Size:
 		return &Problem{Reason: fmt.Sprintf("the reader's size is %d, and the writer's is %d", r.Size, w.Size)}
 	}
 	pair := [2]string{r.Name, w.Name}
-	if _, begun := d.results[pair]; !begun {
-		d.results[pair] = nil
-		d.results[pair] = cmp.Or(d.compareSymbols(r, w), d.compareFields(r, w))
+	if _, begun := a.results[pair]; !begun {
+		a.results[pair] = nil
+		a.results[pair] = cmp.Or(a.compareSymbols(r, w), a.compareFields(r, w))
 	}
-	return d.results[pair]
+	return a.results[pair]
 }
 
-func (d avroCompatChecker) compareSymbols(r, w *avro.SchemaNode) *Problem {
+func (a avroCompatChecker) compareSymbols(r, w *avro.SchemaNode) *Problem {
 	known := map[string]bool{}
 	for _, symbol := range r.Symbols {
-		known[d.spendOnMapKey(symbol)] = true
+		known[a.spendOnMapKey(symbol)] = true
 	}
 	for _, symbol := range w.Symbols {
-		if !known[d.spendOnMapKey(symbol)] && !r.HasEnumDefault {
+		if !known[a.spendOnMapKey(symbol)] && !r.HasEnumDefault {
 			return &Problem{Reason: "the reader's enum has no default, and lacks the writer's symbol " + abbreviate(symbol)}
 		}
 	}
 	return nil
 }
 
-func (d avroCompatChecker) compareFields(r, w *avro.SchemaNode) (p *Problem) {
+func (a avroCompatChecker) compareFields(r, w *avro.SchemaNode) (p *Problem) {
 	written := map[string]*avro.SchemaNode{}
 	for i := range w.Fields {
-		written[d.spendOnMapKey(w.Fields[i].Name)] = &w.Fields[i].Type
+		written[a.spendOnMapKey(w.Fields[i].Name)] = &w.Fields[i].Type
 	}
 	for i := range r.Fields {
 		f := &r.Fields[i]
-		source := written[d.spendOnMapKey(f.Name)]
+		source := written[a.spendOnMapKey(f.Name)]
 		aliases, _ := f.Props[hiddenAliasesKey].([]any)
 		for _, alias := range aliases {
-			other := written[d.spendOnMapKey(alias.(string))]
+			other := written[a.spendOnMapKey(alias.(string))]
 			if source = cmp.Or(source, other); other != nil && other != source {
 				panic(abortPanic{prefixFieldPath(f.Name, fieldErrorf("its name and aliases match several fields of the writer"))})
 			}
 		}
 		if source != nil {
-			p = d.compare(&f.Type, source)
+			p = a.compare(&f.Type, source)
 		} else if _, ok := avroFieldDefault(f); !ok {
 			p = &Problem{Reason: "reader field has no default and is missing from writer"}
 		}

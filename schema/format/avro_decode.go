@@ -27,37 +27,37 @@ type avroSizeChecker struct {
 	rest     []byte
 }
 
-func (m *avroSizeChecker) readLong() (int64, error) {
-	v, n := binary.Varint(m.rest)
+func (c *avroSizeChecker) readLong() (int64, error) {
+	v, n := binary.Varint(c.rest)
 	if n <= 0 {
 		return 0, errTruncatedPayload
 	}
-	m.rest = m.rest[n:]
+	c.rest = c.rest[n:]
 	return v, nil
 }
 
-func (m *avroSizeChecker) skip(n int64, err error) error {
-	if err != nil || n < 0 || n > int64(len(m.rest)) {
+func (c *avroSizeChecker) skip(n int64, err error) error {
+	if err != nil || n < 0 || n > int64(len(c.rest)) {
 		return errTruncatedPayload
 	}
-	m.rest = m.rest[n:]
+	c.rest = c.rest[n:]
 	return nil
 }
 
 // checkBytes skips a string, bytes, a fixed or a map's key, and charges its size to the budget.
-func (m *avroSizeChecker) checkBytes(n *avro.SchemaNode) (err error) {
+func (c *avroSizeChecker) checkBytes(n *avro.SchemaNode) (err error) {
 	size := int64(n.Size)
 	if n.Type != "fixed" {
-		size, err = m.readLong()
+		size, err = c.readLong()
 	}
-	start := m.rest
-	if err = m.skip(size, err); err != nil {
+	start := c.rest
+	if err = c.skip(size, err); err != nil {
 		return err
 	}
-	if !m.forJSON {
-		return m.Spend(0, decimalScaleCost(n, start[:size]))
+	if !c.forJSON {
+		return c.Spend(0, decimalScaleCost(n, start[:size]))
 	}
-	return m.Spend(0, quotedSize(start[:size], n.Type == "bytes" || n.Type == "fixed"))
+	return c.Spend(0, quotedSize(start[:size], n.Type == "bytes" || n.Type == "fixed"))
 }
 
 // decimalScaleCost is the cost of the power of ten that the library computes for a decimal, which
@@ -71,9 +71,9 @@ func decimalScaleCost(n *avro.SchemaNode, value []byte) int {
 	return int(scale + scale*scale/64)
 }
 
-func (m *avroSizeChecker) checkValue(n *avro.SchemaNode, depth, nameBytes int) error {
+func (c *avroSizeChecker) checkValue(n *avro.SchemaNode, depth, nameBytes int) error {
 	if n.Type == "union" {
-		i, err := m.readLong()
+		i, err := c.readLong()
 		if err != nil || i < 0 || i >= int64(len(n.Branches)) {
 			return errTruncatedPayload
 		}
@@ -83,50 +83,50 @@ func (m *avroSizeChecker) checkValue(n *avro.SchemaNode, depth, nameBytes int) e
 		}
 		n = &n.Branches[i]
 	}
-	if err := m.spendOnItem(depth, nameBytes+min(max(n.Scale, 0), maxDigits)); err != nil {
+	if err := c.spendOnItem(depth, nameBytes+min(max(n.Scale, 0), maxDigits)); err != nil {
 		return err
 	}
 	switch n.Type {
 	case "record":
 		for i := range n.Fields {
-			if err := m.checkValue(&n.Fields[i].Type, depth+1, len(n.Fields[i].Name)); err != nil {
+			if err := c.checkValue(&n.Fields[i].Type, depth+1, len(n.Fields[i].Name)); err != nil {
 				return err
 			}
 		}
 	case "array", "map":
-		return m.checkBlocks(n, depth+1)
+		return c.checkBlocks(n, depth+1)
 	case "int", "long", "enum":
-		i, err := m.readLong()
+		i, err := c.readLong()
 		if n.Type == "enum" && i >= 0 && i < int64(len(n.Symbols)) {
-			m.mustSpend(0, len(n.Symbols[i]))
+			c.mustSpend(0, len(n.Symbols[i]))
 		}
 		return err
 	case "string", "bytes", "fixed":
-		return m.checkBytes(n)
+		return c.checkBytes(n)
 	case "boolean":
-		return m.skip(1, nil)
+		return c.skip(1, nil)
 	case "float":
-		return m.skip(4, nil)
+		return c.skip(4, nil)
 	case "double":
-		return m.skip(8, nil)
+		return c.skip(8, nil)
 	}
 	return nil
 }
 
-func (m *avroSizeChecker) checkBlocks(n *avro.SchemaNode, depth int) error {
+func (c *avroSizeChecker) checkBlocks(n *avro.SchemaNode, depth int) error {
 	for {
-		count, err := m.readLong()
+		count, err := c.readLong()
 		if count < 0 { // the block's size follows
 			count = -count
-			_, err = m.readLong()
+			_, err = c.readLong()
 		}
 		if err != nil || count == 0 {
 			return err
 		}
 		if n.Type == "array" {
-			err = m.checkItems(n, count, depth)
+			err = c.checkItems(n, count, depth)
 		} else {
-			err = m.checkEntries(n, count, depth)
+			err = c.checkEntries(n, count, depth)
 		}
 		if err != nil {
 			return err
@@ -134,28 +134,28 @@ func (m *avroSizeChecker) checkBlocks(n *avro.SchemaNode, depth int) error {
 	}
 }
 
-func (m *avroSizeChecker) checkItems(n *avro.SchemaNode, count int64, depth int) error {
+func (c *avroSizeChecker) checkItems(n *avro.SchemaNode, count int64, depth int) error {
 	for range count {
-		if err := m.checkValue(n.Items, depth, 0); err != nil {
+		if err := c.checkValue(n.Items, depth, 0); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (m *avroSizeChecker) checkEntries(n *avro.SchemaNode, count int64, depth int) error {
-	block := m.rest
+func (c *avroSizeChecker) checkEntries(n *avro.SchemaNode, count int64, depth int) error {
+	block := c.rest
 	var entries [][]byte
 	for range count {
-		start := m.rest
-		if err := m.checkBytes(n); err != nil {
+		start := c.rest
+		if err := c.checkBytes(n); err != nil {
 			return err
 		}
-		if err := m.checkValue(n.Values, depth, 0); err != nil {
+		if err := c.checkValue(n.Values, depth, 0); err != nil {
 			return err
 		}
-		if m.sortMaps {
-			entries = append(entries, start[:len(start)-len(m.rest)])
+		if c.sortMaps {
+			entries = append(entries, start[:len(start)-len(c.rest)])
 		}
 	}
 	if len(entries) > 1 {

@@ -49,62 +49,62 @@ type avroFromJSON struct {
 	inDefault bool // set while converting a field default, in which unions are untagged and decimals are bytes
 }
 
-func (r *avroFromJSON) convert(n *avro.SchemaNode, value any, depth int) (any, error) {
+func (a *avroFromJSON) convert(n *avro.SchemaNode, value any, depth int) (any, error) {
 	if n.Type == "union" {
-		return r.convertUnion(n, value, depth)
+		return a.convertUnion(n, value, depth)
 	}
-	if err := r.spendOnItem(depth, 0); err != nil {
+	if err := a.spendOnItem(depth, 0); err != nil {
 		return nil, err
 	}
 	switch v := value.(type) {
 	case *jsonObject:
 		if n.Type == "record" {
-			return r.convertRecord(n, v, depth+1)
+			return a.convertRecord(n, v, depth+1)
 		}
 		if n.Type == "map" {
-			return r.convertMap(n, v, depth+1)
+			return a.convertMap(n, v, depth+1)
 		}
 	case []any:
 		if n.Type == "array" {
-			return r.convertArray(n, v, depth+1)
+			return a.convertArray(n, v, depth+1)
 		}
 	default:
-		if native, ok := r.convertScalar(n, value); ok {
+		if native, ok := a.convertScalar(n, value); ok {
 			return native, nil
 		}
 	}
 	return nil, fieldErrorf("expected %s, got %s", describeExpectedJSON(n), describeJSON(value))
 }
 
-func (r *avroFromJSON) convertArray(n *avro.SchemaNode, list []any, depth int) (_ any, err error) {
+func (a *avroFromJSON) convertArray(n *avro.SchemaNode, list []any, depth int) (_ any, err error) {
 	items := make([]any, len(list))
 	for i := range list {
-		if items[i], err = r.convert(n.Items, list[i], depth); err != nil {
+		if items[i], err = a.convert(n.Items, list[i], depth); err != nil {
 			return nil, prefixFieldPath(fmt.Sprintf("[%d]", i), err)
 		}
 	}
 	return items, nil
 }
 
-func (r *avroFromJSON) convertMap(n *avro.SchemaNode, o *jsonObject, depth int) (_ any, err error) {
+func (a *avroFromJSON) convertMap(n *avro.SchemaNode, o *jsonObject, depth int) (_ any, err error) {
 	entries := map[string]any{}
 	for _, key := range o.keys {
-		if entries[key], err = r.convert(n.Values, o.values[key], depth); err != nil {
+		if entries[key], err = a.convert(n.Values, o.values[key], depth); err != nil {
 			return nil, prefixFieldPath(key, err)
 		}
 	}
 	return entries, nil
 }
 
-func (r *avroFromJSON) convertRecord(n *avro.SchemaNode, o *jsonObject, depth int) (_ any, err error) {
+func (a *avroFromJSON) convertRecord(n *avro.SchemaNode, o *jsonObject, depth int) (_ any, err error) {
 	fields := map[string]any{}
 	var missing error
 	for i := range n.Fields {
 		f := &n.Fields[i]
-		r.spendOnSearch(16 + len(f.Name)/32)
+		a.spendOnSearch(16 + len(f.Name)/32)
 		value, given := o.values[f.Name]
 		if text, ok := avroFieldDefault(f); ok && !given {
-			if fields[f.Name], err = r.convertDefault(&f.Type, text, depth); err == nil {
+			if fields[f.Name], err = a.convertDefault(&f.Type, text, depth); err == nil {
 				continue
 			} else if !errors.As(err, new(*FieldError)) {
 				return nil, err
@@ -112,7 +112,7 @@ func (r *avroFromJSON) convertRecord(n *avro.SchemaNode, o *jsonObject, depth in
 		}
 		switch {
 		case given:
-			if fields[f.Name], err = r.convert(&f.Type, value, depth); err != nil {
+			if fields[f.Name], err = a.convert(&f.Type, value, depth); err != nil {
 				return nil, prefixFieldPath(f.Name, err)
 			}
 		case nullable(&f.Type):
@@ -130,34 +130,34 @@ func (r *avroFromJSON) convertRecord(n *avro.SchemaNode, o *jsonObject, depth in
 	return fields, missing
 }
 
-func (r *avroFromJSON) convertDefault(n *avro.SchemaNode, text string, depth int) (any, error) {
-	r.mustSpend(len(text)/16, len(text))
+func (a *avroFromJSON) convertDefault(n *avro.SchemaNode, text string, depth int) (any, error) {
+	a.mustSpend(len(text)/16, len(text))
 	value, _ := readSchemaJSON(text)
 	if number, ok := value.(string); ok && (n.Type == "float" || n.Type == "double") {
 		value = json.Number(number) // as Java's library does
 	}
-	return (&avroFromJSON{r.Budget, true}).convert(n, value, depth)
+	return (&avroFromJSON{a.Budget, true}).convert(n, value, depth)
 }
 
 // convertUnion converts a union value, given either bare or as {"branch": value} as in Avro's JSON encoding. An object that is
 // valid in both forms is read in the form that unionToJSON writes.
-func (r *avroFromJSON) convertUnion(n *avro.SchemaNode, value any, depth int) (any, error) {
+func (a *avroFromJSON) convertUnion(n *avro.SchemaNode, value any, depth int) (any, error) {
 	var branch *avro.SchemaNode
 	o, isObject := value.(*jsonObject)
-	if isObject && !r.inDefault {
-		branch = taggedUnionBranch(r.Budget, n, o.values)
+	if isObject && !a.inDefault {
+		branch = taggedUnionBranch(a.Budget, n, o.values)
 	}
 	if branch == nil || branch.Type == "null" {
-		return r.convertUntaggedUnion(n, value, depth)
+		return a.convertUntaggedUnion(n, value, depth)
 	}
 	if isOptionalUnion(n) {
-		if native, err := r.convertUntaggedUnion(n, value, depth); err == nil {
+		if native, err := a.convertUntaggedUnion(n, value, depth); err == nil {
 			return native, nil
 		}
 	}
-	native, err := r.convert(branch, o.values[o.keys[0]], depth)
+	native, err := a.convert(branch, o.values[o.keys[0]], depth)
 	if err != nil && !isOptionalUnion(n) {
-		if native, err := r.convertUntaggedUnion(n, value, depth); err == nil {
+		if native, err := a.convertUntaggedUnion(n, value, depth); err == nil {
 			return native, nil
 		}
 	}
@@ -165,15 +165,15 @@ func (r *avroFromJSON) convertUnion(n *avro.SchemaNode, value any, depth int) (a
 }
 
 // convertUntaggedUnion converts a value that names no branch, as the union's first branch that fits.
-func (r *avroFromJSON) convertUntaggedUnion(n *avro.SchemaNode, value any, depth int) (any, error) {
-	if branch, native := r.scalarBranch(n, value); branch != nil && value == nil {
+func (a *avroFromJSON) convertUntaggedUnion(n *avro.SchemaNode, value any, depth int) (any, error) {
+	if branch, native := a.scalarBranch(n, value); branch != nil && value == nil {
 		return nil, nil
 	} else if branch != nil {
-		return map[string]any{unionTagOf(branch): native}, r.spendOnItem(depth, 0)
+		return map[string]any{unionTagOf(branch): native}, a.spendOnItem(depth, 0)
 	}
 	var inner error // the error of a field inside one of the branches
 	for i := range n.Branches {
-		native, err := r.convert(&n.Branches[i], value, depth)
+		native, err := a.convert(&n.Branches[i], value, depth)
 		if e, refused := errors.AsType[*FieldError](err); !refused {
 			return map[string]any{unionTagOf(&n.Branches[i]): native}, err
 		} else if inner == nil && e.Field != "" {
@@ -185,12 +185,12 @@ func (r *avroFromJSON) convertUntaggedUnion(n *avro.SchemaNode, value any, depth
 
 // scalarBranch returns the first union branch that accepts a scalar, or nil. For an integer, it prefers a branch that holds the
 // value exactly.
-func (r *avroFromJSON) scalarBranch(n *avro.SchemaNode, value any) (chosen *avro.SchemaNode, converted any) {
+func (a *avroFromJSON) scalarBranch(n *avro.SchemaNode, value any) (chosen *avro.SchemaNode, converted any) {
 	number, isNumber := value.(json.Number)
-	whole := isNumber && !strings.ContainsAny(string(number), ".eE") && !r.inDefault
+	whole := isNumber && !strings.ContainsAny(string(number), ".eE") && !a.inDefault
 	for i := range n.Branches {
 		branch := &n.Branches[i]
-		switch native, ok := r.convertScalar(branch, value); {
+		switch native, ok := a.convertScalar(branch, value); {
 		case !ok:
 		case !whole || branch.Type != "float" && branch.Type != "double":
 			return branch, native
@@ -201,14 +201,14 @@ func (r *avroFromJSON) scalarBranch(n *avro.SchemaNode, value any) (chosen *avro
 	return chosen, converted
 }
 
-func (r *avroFromJSON) convertScalar(n *avro.SchemaNode, value any) (any, bool) {
+func (a *avroFromJSON) convertScalar(n *avro.SchemaNode, value any) (any, bool) {
 	text, _ := value.(string)
 	number, _ := value.(json.Number)
-	r.spendOnSearch(8 + len(n.Symbols)*(1+len(text)/64) + len(text)/4)
+	a.spendOnSearch(8 + len(n.Symbols)*(1+len(text)/64) + len(text)/4)
 	if shownAsDecimal(n) {
-		r.spendOnSearch(256 + 8*(n.Scale+len(number)+min(len(text), maxDigits)))
+		a.spendOnSearch(256 + 8*(n.Scale+len(number)+min(len(text), maxDigits)))
 	}
-	if native, ok := logicalFromJSON(n, value); ok && !r.inDefault {
+	if native, ok := logicalFromJSON(n, value); ok && !a.inDefault {
 		return native, true
 	}
 	switch v := value.(type) {
@@ -230,7 +230,7 @@ func (r *avroFromJSON) convertScalar(n *avro.SchemaNode, value any) (any, bool) 
 			}
 		case "bytes", "fixed":
 			raw, ok := latin1Bytes(v)
-			return raw, ok && (n.Type == "bytes" || len(raw) == n.Size) && (r.inDefault || !shownAsDecimal(n))
+			return raw, ok && (n.Type == "bytes" || len(raw) == n.Size) && (a.inDefault || !shownAsDecimal(n))
 		}
 	}
 	return nil, false

@@ -41,41 +41,41 @@ type avroPreprocessor struct {
 	defined map[string][]string // the outline of each definition, by its full name
 }
 
-func (in *avroPreprocessor) addToOutline(parts ...string) {
+func (p *avroPreprocessor) addToOutline(parts ...string) {
 	for _, part := range parts {
-		in.mustSpend(4, 4*len(part))
+		p.mustSpend(4, 4*len(part))
 	}
-	in.outline = append(in.outline, parts...)
+	p.outline = append(p.outline, parts...)
 }
 
-func (in *avroPreprocessor) rewriteSchema(tree any, namespace string) any {
+func (p *avroPreprocessor) rewriteSchema(tree any, namespace string) any {
 	switch v := tree.(type) {
 	case string:
-		in.addToOutline(joinPath(splitName(v, textIf(!slices.Contains(avroPrimitives, v), namespace))))
+		p.addToOutline(joinPath(splitName(v, textIf(!slices.Contains(avroPrimitives, v), namespace))))
 	case []any:
-		in.addToOutline(fmt.Sprint(len(v)))
+		p.addToOutline(fmt.Sprint(len(v)))
 		for i := range v {
-			v[i] = in.rewriteSchema(v[i], namespace)
+			v[i] = p.rewriteSchema(v[i], namespace)
 		}
 	case *jsonObject:
 		kind, _ := v.values["type"].(string)
 		part := avroRequiredKeys[kind]
-		in.dropKeysIgnoredByJava(v, part)
+		p.dropKeysIgnoredByJava(v, part)
 		if part == "fields" || part == "symbols" || part == "size" {
-			return in.rewriteNamedType(v, namespace)
+			return p.rewriteNamedType(v, namespace)
 		}
 		v.drop("name", "namespace", "aliases")
-		v.values["type"] = in.rewriteSchema(v.values["type"], namespace)
+		v.values["type"] = p.rewriteSchema(v.values["type"], namespace)
 		if part != "" {
-			v.values[part] = in.rewriteSchema(v.values[part], namespace)
+			v.values[part] = p.rewriteSchema(v.values[part], namespace)
 		}
-		in.addToOutline(describeJSON(v.values["logicalType"]), describeJSON(v.values["scale"]))
+		p.addToOutline(describeJSON(v.values["logicalType"]), describeJSON(v.values["scale"]))
 	}
 	return tree
 }
 
 // dropKeysIgnoredByJava removes what Java's library ignores: the keys of other types, and a decimal that is not valid.
-func (in *avroPreprocessor) dropKeysIgnoredByJava(o *jsonObject, keyToKeep string) {
+func (p *avroPreprocessor) dropKeysIgnoredByJava(o *jsonObject, keyToKeep string) {
 	for _, part := range avroRequiredKeys {
 		if part != keyToKeep {
 			o.drop(part)
@@ -84,7 +84,7 @@ func (in *avroPreprocessor) dropKeysIgnoredByJava(o *jsonObject, keyToKeep strin
 	if o.values["logicalType"] != "decimal" {
 		return
 	}
-	in.mustSpend(20, 0)
+	p.mustSpend(20, 0)
 	alone := `{"logicalType":"decimal","name":"d","type":` + cmp.Or(textIf(keyToKeep == "size", `"fixed"`), `"bytes"`)
 	for _, key := range []string{"size", "precision", "scale"} {
 		alone += textIf(o.values[key] != nil, fmt.Sprintf(",%q:%s", key, describeJSON(o.values[key])))
@@ -95,7 +95,7 @@ func (in *avroPreprocessor) dropKeysIgnoredByJava(o *jsonObject, keyToKeep strin
 }
 
 // rewriteNamedType rewrites a named type's definition. A duplicate of an earlier definition is replaced by its name.
-func (in *avroPreprocessor) rewriteNamedType(o *jsonObject, namespace string) any {
+func (p *avroPreprocessor) rewriteNamedType(o *jsonObject, namespace string) any {
 	if own, ok := o.values["namespace"].(string); ok {
 		namespace = own
 	}
@@ -104,31 +104,31 @@ func (in *avroPreprocessor) rewriteNamedType(o *jsonObject, namespace string) an
 	}
 	name := joinPath(namespace, o.values["name"].(string))
 	aliases, _ := o.values["aliases"].([]any)
-	in.mustSpend(20, 4*len(aliases)*len(namespace))
-	in.addToOutline(name)
-	outer := in.outline
-	in.outline = []string{string(appendJSON(nil, []any{o.values["symbols"], o.values["size"], o.values["logicalType"], o.values["scale"]}, false))}
+	p.mustSpend(20, 4*len(aliases)*len(namespace))
+	p.addToOutline(name)
+	outer := p.outline
+	p.outline = []string{string(appendJSON(nil, []any{o.values["symbols"], o.values["size"], o.values["logicalType"], o.values["scale"]}, false))}
 	fields, _ := o.values["fields"].([]any)
 	for _, field := range fields {
 		if f, ok := field.(*jsonObject); ok {
-			in.rewriteField(f, namespace)
+			p.rewriteField(f, namespace)
 		}
 	}
-	repeats := slices.Equal(in.defined[name], in.outline)
-	in.defined[name], in.outline = in.outline, outer
+	repeats := slices.Equal(p.defined[name], p.outline)
+	p.defined[name], p.outline = p.outline, outer
 	if repeats {
 		return name
 	}
 	return o
 }
 
-func (in *avroPreprocessor) rewriteField(f *jsonObject, namespace string) {
+func (p *avroPreprocessor) rewriteField(f *jsonObject, namespace string) {
 	if kind, _ := f.values["type"].(string); avroRequiredKeys[kind] != "" && f.values[avroRequiredKeys[kind]] != nil {
 		panic(abortPanic{fmt.Errorf("field %s: %q must stand in an object that is the field's type", describeJSON(f.values["name"]), avroRequiredKeys[kind])})
 	}
-	in.dropKeysIgnoredByJava(f, "")
+	p.dropKeysIgnoredByJava(f, "")
 	f.drop(hiddenDefaultKey, hiddenAliasesKey)
-	f.values["type"] = in.rewriteSchema(f.values["type"], namespace)
+	f.values["type"] = p.rewriteSchema(f.values["type"], namespace)
 	if order, ok := f.values["order"].(string); ok {
 		f.set("order", strings.ToLower(order))
 	}
@@ -140,5 +140,5 @@ func (in *avroPreprocessor) rewriteField(f *jsonObject, namespace string) {
 		f.set(hiddenAliasesKey, aliases)
 		f.drop("aliases")
 	}
-	in.addToOutline(fmt.Sprint(f.values["name"], " ", f.values[hiddenDefaultKey]))
+	p.addToOutline(fmt.Sprint(f.values["name"], " ", f.values[hiddenDefaultKey]))
 }

@@ -33,32 +33,32 @@ var timeTypes = map[string]timeType{
 	"local-timestamp-nanos":  {time.Nanosecond, localTimeLayout},
 }
 
-func (c timeType) example() string {
-	return time.Date(2026, 1, 31, 9, 30, 0, 0, time.UTC).Format(c.layout)
+func (tt timeType) example() string {
+	return time.Date(2026, 1, 31, 9, 30, 0, 0, time.UTC).Format(tt.layout)
 }
 
 // format formats a number of time units as text. It fails if the text would not parse back, such as after the year 9999.
-func (c timeType) format(count int64) (string, bool) {
+func (tt timeType) format(count int64) (string, bool) {
 	var t time.Time
-	if perSecond := int64(time.Second / c.unit); perSecond > 0 {
-		t = time.Unix(count/perSecond, count%perSecond*int64(c.unit))
+	if perSecond := int64(time.Second / tt.unit); perSecond > 0 {
+		t = time.Unix(count/perSecond, count%perSecond*int64(tt.unit))
 	} else {
-		t = time.Unix(count*int64(c.unit/time.Second), 0)
+		t = time.Unix(count*int64(tt.unit/time.Second), 0)
 	}
-	text := t.UTC().Format(c.layout)
-	again, ok := c.parse(text)
+	text := t.UTC().Format(tt.layout)
+	again, ok := tt.parse(text)
 	return text, ok && again == count
 }
 
 // parse returns the count of units in a text. It fails for a time that is finer than the unit.
-func (c timeType) parse(text string) (int64, bool) {
-	t, err := time.Parse(c.layout, text)
-	if c.layout == timeOfDayLayout {
+func (tt timeType) parse(text string) (int64, bool) {
+	t, err := time.Parse(tt.layout, text)
+	if tt.layout == timeOfDayLayout {
 		t = t.AddDate(1970, 0, 0)
 	}
 	count := big.NewInt(t.Unix())
 	count.Mul(count, big.NewInt(1e9)).Add(count, big.NewInt(int64(t.Nanosecond())))
-	count, rest := count.QuoRem(count, big.NewInt(int64(c.unit)), new(big.Int))
+	count, rest := count.QuoRem(count, big.NewInt(int64(tt.unit)), new(big.Int))
 	return count.Int64(), err == nil && rest.Sign() == 0 && count.IsInt64()
 }
 

@@ -199,8 +199,8 @@ type patternCache struct {
 // Limits on regex patterns. Even a short pattern can denote a large character class, which is slow to build.
 const maxPatternBytes, maxCheckedPatterns = 2 << 10, 50
 
-func (all patternCache) parse(text string) (jsonschema.Regexp, error) {
-	known := all.known
+func (c patternCache) parse(text string) (jsonschema.Regexp, error) {
+	known := c.known
 	if p := known[text]; p != nil {
 		return p, nil
 	}
@@ -208,7 +208,7 @@ func (all patternCache) parse(text string) (jsonschema.Regexp, error) {
 	inGo := unicodeEscape.ReplaceAllString(unicodeEscape.ReplaceAllString(text, `$1\x{$2}`), `$1\x{$2}`)
 	var err error
 	if len(known) < maxCheckedPatterns && len(text) <= maxPatternBytes && !strings.Contains(text, "(?") {
-		all.check.mustSpend(patternParseSteps(text), 0)
+		c.check.mustSpend(patternParseSteps(text), 0)
 		_, err = syntax.Parse(inGo, syntax.Perl)
 	}
 	if e, ok := errors.AsType[*syntax.Error](err); ok && slices.Contains([]syntax.ErrorCode{
@@ -224,7 +224,7 @@ func (all patternCache) parse(text string) (jsonschema.Regexp, error) {
 	}), sync.OnceValue(func() int {
 		tree, _ := syntax.Parse(textIf(len(text) <= maxPatternBytes, inGo), syntax.Perl)
 		return countInstructions(tree)
-	}), all.check}
+	}), c.check}
 	return known[text], nil
 }
 

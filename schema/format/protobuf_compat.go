@@ -28,11 +28,11 @@ func localName(d pr.Descriptor) string {
 	return strings.TrimPrefix(string(d.FullName()), string(d.ParentFile().Package())+".")
 }
 
-func (d *protoCompatChecker) addProblem(at pr.Descriptor, reason string, args ...any) {
-	d.found = mergeProblems(d.found, Problem{abbreviate(localName(at)), abbreviate(d.spendOnMapKey(fmt.Sprintf(reason, args...)))})
+func (p *protoCompatChecker) addProblem(at pr.Descriptor, reason string, args ...any) {
+	p.found = mergeProblems(p.found, Problem{abbreviate(localName(at)), abbreviate(p.spendOnMapKey(fmt.Sprintf(reason, args...)))})
 }
 
-func (d *protoCompatChecker) compareMessages(readers, writers pr.MessageDescriptors) {
+func (p *protoCompatChecker) compareMessages(readers, writers pr.MessageDescriptors) {
 	byName := map[pr.Name]pr.MessageDescriptor{}
 	for _, r := range toSlice(readers) {
 		byName[r.Name()] = r
@@ -41,9 +41,9 @@ func (d *protoCompatChecker) compareMessages(readers, writers pr.MessageDescript
 		switch r := byName[w.Name()]; {
 		case w.IsMapEntry():
 		case r == nil:
-			d.addProblem(w, "the reader lacks this message")
+			p.addProblem(w, "the reader lacks this message")
 		default:
-			d.compareMessage(r, w)
+			p.compareMessage(r, w)
 		}
 	}
 }
@@ -56,13 +56,13 @@ func fieldsByNumber(m pr.MessageDescriptor) map[pr.FieldNumber]pr.FieldDescripto
 	return fields
 }
 
-func (d *protoCompatChecker) compareMessage(r, w pr.MessageDescriptor) {
-	if d.seen[[2]pr.MessageDescriptor{r, w}] {
+func (p *protoCompatChecker) compareMessage(r, w pr.MessageDescriptor) {
+	if p.seen[[2]pr.MessageDescriptor{r, w}] {
 		return
 	}
-	d.seen[[2]pr.MessageDescriptor{r, w}] = true
-	d.mustSpend(1+r.Fields().Len()+w.Fields().Len()+r.Messages().Len()+w.Messages().Len(), 1024)
-	d.spendOnSearch(r.Oneofs().Len() * w.Fields().Len())
+	p.seen[[2]pr.MessageDescriptor{r, w}] = true
+	p.mustSpend(1+r.Fields().Len()+w.Fields().Len()+r.Messages().Len()+w.Messages().Len(), 1024)
+	p.spendOnSearch(r.Oneofs().Len() * w.Fields().Len())
 	read, written := fieldsByNumber(r), fieldsByNumber(w)
 	// first maps each oneof of the reader to the writer's field for the first member that both schemas have.
 	first := map[pr.OneofDescriptor]pr.FieldDescriptor{}
@@ -71,30 +71,30 @@ func (d *protoCompatChecker) compareMessage(r, w pr.MessageDescriptor) {
 		wf := written[rf.Number()]
 		if wf == nil {
 			if rf.Cardinality() == pr.Required {
-				d.addProblem(rf, "the reader requires it, and the writer lacks it")
+				p.addProblem(rf, "the reader requires it, and the writer lacks it")
 			}
 			continue
 		}
-		d.compareField(rf, rf, wf)
+		p.compareField(rf, rf, wf)
 		kept[oneofOf(wf)] = true
 		switch oneof := oneofOf(rf); {
 		case oneof == nil:
 		case first[oneof] == nil:
 			first[oneof] = wf
 		case oneofOf(wf) == nil || oneofOf(wf) != oneofOf(first[oneof]):
-			d.addProblem(rf, "the reader has it in oneof %s with %s, and the writer can set both", oneof.Name(), first[oneof].Name())
+			p.addProblem(rf, "the reader has it in oneof %s with %s, and the writer can set both", oneof.Name(), first[oneof].Name())
 		}
 	}
 	for _, wf := range toSlice(w.Fields()) {
 		switch oneof := oneofOf(wf); {
 		case read[wf.Number()] != nil:
 		case wf.Cardinality() == pr.Required:
-			d.addProblem(wf, "the writer requires it, and the reader lacks it")
+			p.addProblem(wf, "the writer requires it, and the reader lacks it")
 		case oneof != nil && (kept[oneof] || r.Oneofs().ByName(oneof.Name()) != nil):
-			d.addProblem(wf, "the reader lacks this member of oneof %s", oneof.Name())
+			p.addProblem(wf, "the reader lacks this member of oneof %s", oneof.Name())
 		}
 	}
-	d.compareMessages(r.Messages(), w.Messages())
+	p.compareMessages(r.Messages(), w.Messages())
 }
 
 // wireCompatibilityClass returns the same string for scalar types that are wire-compatible with each other.
@@ -132,16 +132,16 @@ func label(f pr.FieldDescriptor) string {
 	return textIf(f.Cardinality() != pr.Optional || f.HasOptionalKeyword(), f.Cardinality().String())
 }
 
-func (d *protoCompatChecker) compareField(reportAt, r, w pr.FieldDescriptor) {
+func (p *protoCompatChecker) compareField(reportAt, r, w pr.FieldDescriptor) {
 	switch {
-	case d.spendOnMapKey(wireCompatibilityClass(r)) != d.spendOnMapKey(wireCompatibilityClass(w)):
-		d.addProblem(reportAt, "number %d is %s for the reader, and %s for the writer", reportAt.Number(), typeName(r), typeName(w))
+	case p.spendOnMapKey(wireCompatibilityClass(r)) != p.spendOnMapKey(wireCompatibilityClass(w)):
+		p.addProblem(reportAt, "number %d is %s for the reader, and %s for the writer", reportAt.Number(), typeName(r), typeName(w))
 	case r.IsMap():
-		d.compareField(reportAt, r.MapKey(), w.MapKey())
-		d.compareField(reportAt, r.MapValue(), w.MapValue())
+		p.compareField(reportAt, r.MapKey(), w.MapKey())
+		p.compareField(reportAt, r.MapValue(), w.MapValue())
 	case r.Message() != nil:
-		d.compareMessage(r.Message(), w.Message())
+		p.compareMessage(r.Message(), w.Message())
 	case reportAt == r && wireCompatibilityClass(r) != "bytes" && label(r) != "" && label(w) != "" && label(r) != label(w):
-		d.addProblem(reportAt, "number %d is %s for the reader, and %s for the writer", reportAt.Number(), label(r), label(w))
+		p.addProblem(reportAt, "number %d is %s for the reader, and %s for the writer", reportAt.Number(), label(r), label(w))
 	}
 }

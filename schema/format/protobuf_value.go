@@ -114,20 +114,20 @@ type protoSizeChecker struct {
 	merges bool // a singular message has occurred twice, so the library merges the two
 }
 
-func (m *protoSizeChecker) checkMessage(d pr.MessageDescriptor, payload []byte, depth int) error {
+func (p *protoSizeChecker) checkMessage(d pr.MessageDescriptor, payload []byte, depth int) error {
 	fields := d.Fields()
-	if err := m.spendOnItem(depth, 0); err != nil {
+	if err := p.spendOnItem(depth, 0); err != nil {
 		return err
 	}
 	for i := range fields.Len() { // charge for unset fields too, because the JSON output shows their defaults
 		if f := fields.Get(i); f.HasPresence() && !d.IsMapEntry() {
-			m.spendOnSearch(96)
+			p.spendOnSearch(96)
 		} else {
-			m.mustSpend(1, len(f.Name()))
+			p.mustSpend(1, len(f.Name()))
 			if f.Enum() != nil && !f.IsList() {
-				m.chargeEnumValue(f.Enum(), f.Default().Enum())
+				p.chargeEnumValue(f.Enum(), f.Default().Enum())
 			} else if d.IsMapEntry() && f.Message() != nil {
-				if err := m.checkMessage(f.Message(), nil, depth+1); err != nil {
+				if err := p.checkMessage(f.Message(), nil, depth+1); err != nil {
 					return err
 				}
 			}
@@ -150,68 +150,68 @@ func (m *protoSizeChecker) checkMessage(d pr.MessageDescriptor, payload []byte, 
 		case protowire.BytesType:
 			value, _ = protowire.ConsumeBytes(value)
 		case protowire.StartGroupType:
-			m.spendOnSearch(2 * size)
+			p.spendOnSearch(2 * size)
 			value, _ = protowire.ConsumeGroup(number, value)
 		}
 		if int(number) < len(anyParts) && kind == protowire.BytesType {
 			anyParts[number] = value
 		}
-		if err := m.checkField(m.findField(d, number), kind, value, seen[number], depth); err != nil {
+		if err := p.checkField(p.findField(d, number), kind, value, seen[number], depth); err != nil {
 			return err
 		}
 		seen[number] = true
 	}
-	if d.FullName() == "google.protobuf.Any" && !m.opaque {
-		if m.merges && (anyParts[1] == nil) != (anyParts[2] == nil) {
+	if d.FullName() == "google.protobuf.Any" && !p.opaque {
+		if p.merges && (anyParts[1] == nil) != (anyParts[2] == nil) {
 			return errors.New("an Any has its type and its value in different parts of the payload")
 		}
-		m.spendOnSearch(16 * len(m.schema.files))
-		if inner, err := m.schema.files.AsResolver().FindMessageByURL(string(anyParts[1])); err == nil {
-			return m.checkMessage(inner.Descriptor(), anyParts[2], depth+1)
+		p.spendOnSearch(16 * len(p.schema.files))
+		if inner, err := p.schema.files.AsResolver().FindMessageByURL(string(anyParts[1])); err == nil {
+			return p.checkMessage(inner.Descriptor(), anyParts[2], depth+1)
 		}
 	}
 	return nil
 }
 
 // findField returns the field with that number, or nil. The lookup is a linear search in the compiler's descriptors.
-func (m *protoSizeChecker) findField(d pr.MessageDescriptor, number pr.FieldNumber) pr.FieldDescriptor {
-	m.spendOnSearch(d.Fields().Len())
+func (p *protoSizeChecker) findField(d pr.MessageDescriptor, number pr.FieldNumber) pr.FieldDescriptor {
+	p.spendOnSearch(d.Fields().Len())
 	if f := d.Fields().ByNumber(number); f != nil || d.ExtensionRanges().Len() == 0 {
 		return f
 	}
-	m.spendOnSearch(16 * m.schema.declarations)
-	extension, err := m.schema.files.AsResolver().FindExtensionByNumber(d.FullName(), number)
+	p.spendOnSearch(16 * p.schema.declarations)
+	extension, err := p.schema.files.AsResolver().FindExtensionByNumber(d.FullName(), number)
 	if err != nil {
 		return nil
 	}
-	m.mustSpend(0, len(extension.TypeDescriptor().FullName()))
+	p.mustSpend(0, len(extension.TypeDescriptor().FullName()))
 	return extension.TypeDescriptor()
 }
 
-func (m *protoSizeChecker) chargeEnumValue(enum pr.EnumDescriptor, number pr.EnumNumber) {
-	m.spendOnSearch(enum.Values().Len())
+func (p *protoSizeChecker) chargeEnumValue(enum pr.EnumDescriptor, number pr.EnumNumber) {
+	p.spendOnSearch(enum.Values().Len())
 	if value := enum.Values().ByNumber(number); value != nil {
-		m.mustSpend(0, len(value.Name()))
+		p.mustSpend(0, len(value.Name()))
 	}
 }
 
-func (m *protoSizeChecker) checkField(f pr.FieldDescriptor, kind protowire.Type, value []byte, seenBefore bool, depth int) error {
+func (p *protoSizeChecker) checkField(f pr.FieldDescriptor, kind protowire.Type, value []byte, seenBefore bool, depth int) error {
 	if f == nil {
-		return m.spendOnItem(depth, 0)
+		return p.spendOnItem(depth, 0)
 	}
-	m.mustSpend(0, len(f.Name()))
+	p.mustSpend(0, len(f.Name()))
 	if oneof := f.ContainingOneof(); oneof != nil { // setting a member clears the others
-		m.spendOnSearch(4 * oneof.Fields().Len())
+		p.spendOnSearch(4 * oneof.Fields().Len())
 	}
 	items := 0 // elements of a packed list
 	switch k := f.Kind(); {
 	case f.Message() != nil && (kind == protowire.BytesType || kind == protowire.StartGroupType):
-		m.merges = m.merges || seenBefore && f.Cardinality() != pr.Repeated
-		return m.checkMessage(f.Message(), value, depth+1)
+		p.merges = p.merges || seenBefore && f.Cardinality() != pr.Repeated
+		return p.checkMessage(f.Message(), value, depth+1)
 	case k == pr.StringKind:
-		m.mustSpend(0, quotedSize(value, false))
+		p.mustSpend(0, quotedSize(value, false))
 	case k == pr.BytesKind:
-		m.mustSpend(0, len(value)*4/3)
+		p.mustSpend(0, len(value)*4/3)
 	case k == pr.DoubleKind || k == pr.Fixed64Kind || k == pr.Sfixed64Kind:
 		items = len(value) / 8
 	case k == pr.FloatKind || k == pr.Fixed32Kind || k == pr.Sfixed32Kind:
@@ -220,11 +220,11 @@ func (m *protoSizeChecker) checkField(f pr.FieldDescriptor, kind protowire.Type,
 		for number, n := binary.Uvarint(value); n > 0; number, n = binary.Uvarint(value) {
 			value, items = value[n:], items+1
 			if k == pr.EnumKind {
-				m.chargeEnumValue(f.Enum(), pr.EnumNumber(number))
+				p.chargeEnumValue(f.Enum(), pr.EnumNumber(number))
 			}
 		}
 	}
-	return m.Spend(max(1, items), 0)
+	return p.Spend(max(1, items), 0)
 }
 
 func (p *protoSchema) decode(payload []byte) ([]byte, error) {

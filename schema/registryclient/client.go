@@ -39,7 +39,7 @@ type Options struct {
 }
 
 // New returns a client of the registry at urls, which are separated by commas. It connects at its first request.
-func (c Options) New(urls string, settings map[string]string) (*sr.Client, error) {
+func (o Options) New(urls string, settings map[string]string) (*sr.Client, error) {
 	var list []string
 	var user *url.Userinfo
 	for text := range strings.SplitSeq(urls, ",") {
@@ -67,7 +67,7 @@ func (c Options) New(urls string, settings map[string]string) (*sr.Client, error
 		first, _ := url.Parse(list[0])
 		transport.TLSClientConfig = keys.ClientConfig(first.Hostname()) // used only when connecting through a proxy
 	}
-	return c.WithTransport(transport, append(options, sr.URLs(list...))...)
+	return o.WithTransport(transport, append(options, sr.URLs(list...))...)
 }
 
 // registryLogin builds login options from Confluent's settings ("schema.registry." prefix optional). Errors contain no secrets.
@@ -160,9 +160,9 @@ func (t *registryTransport) RoundTrip(req *http.Request) (*http.Response, error)
 }
 
 // WithTransport returns a client that sends its requests through transport.
-func (c Options) WithTransport(transport http.RoundTripper, options ...sr.ClientOpt) (*sr.Client, error) {
-	return sr.NewClient(append(options, sr.UserAgent(c.UserAgent), sr.HTTPClient(&http.Client{
-		Transport:     retryingTransport{transport, c},
+func (o Options) WithTransport(transport http.RoundTripper, options ...sr.ClientOpt) (*sr.Client, error) {
+	return sr.NewClient(append(options, sr.UserAgent(o.UserAgent), sr.HTTPClient(&http.Client{
+		Transport:     retryingTransport{transport, o},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}))...)
 }

@@ -213,7 +213,7 @@ type leadership struct {
 	Tiered bool                `json:"tiered"`
 }
 
-func (t leadership) partition() cluster.TopicPartition { return cluster.TopicPartition{Topic: t.Topic} }
+func (l leadership) partition() cluster.TopicPartition { return cluster.TopicPartition{Topic: l.Topic} }
 
 // findLeader returns the current leader of the registry's partition, as the controller confirms it.
 func (r *Registry) findLeader(ctx context.Context) (at leadership, exists bool, err error) {

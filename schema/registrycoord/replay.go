@@ -118,10 +118,10 @@ func (r *Registry) readAsLeader(ctx context.Context, q readRequest) (out readRes
 	return out, err
 }
 
-// readRecords adds the records from p.To on, from either tier.
-func (p *readResponse) readRecords(ctx context.Context, log *partition.Partition, epoch cluster.LeaderEpoch) error {
+// readRecords adds the records from r.To on, from either tier.
+func (r *readResponse) readRecords(ctx context.Context, log *partition.Partition, epoch cluster.LeaderEpoch) error {
 	req := partition.ReadRequest{
-		Offset: p.To.Next, MaxBytes: readMaxBytes, MinOneBatch: true, CurrentLeaderEpoch: epoch, LastFetchedEpoch: cluster.NoLeaderEpoch, Replica: cluster.NoBroker,
+		Offset: r.To.Next, MaxBytes: readMaxBytes, MinOneBatch: true, CurrentLeaderEpoch: epoch, LastFetchedEpoch: cluster.NoLeaderEpoch, Replica: cluster.NoBroker,
 	}
 	read, err := log.Read(req)
 	if err == nil && read.Remote {
@@ -135,31 +135,31 @@ func (p *readResponse) readRecords(ctx context.Context, log *partition.Partition
 	for len(rest) > 0 && err == nil {
 		var batch recordbatch.Batch
 		if batch, rest, err = recordbatch.First(rest); err == nil {
-			err = p.addBatch(batch, decoder)
+			err = r.addBatch(batch, decoder)
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("reading %s at offset %d: %w", cluster.SchemasTopic, p.To.Next, err)
+		return fmt.Errorf("reading %s at offset %d: %w", cluster.SchemasTopic, r.To.Next, err)
 	}
-	if next := min(read.NextOffset, read.HighWatermark); next > p.To.Next { // skip offsets that were lost in a recovery
-		p.To.Next, p.To.Epoch = next, cluster.NoLeaderEpoch
+	if next := min(read.NextOffset, read.HighWatermark); next > r.To.Next { // skip offsets that were lost in a recovery
+		r.To.Next, r.To.Epoch = next, cluster.NoLeaderEpoch
 	}
-	if p.To.Next == req.Offset {
+	if r.To.Next == req.Offset {
 		return fmt.Errorf("the store has not yet delivered offset %d of %s", req.Offset, cluster.SchemasTopic)
 	}
 	return nil
 }
 
-func (p *readResponse) addBatch(batch recordbatch.Batch, decoder *recordbatch.Decoder) error {
-	if err := batch.Verify(); err != nil || batch.NextOffset() <= p.To.Next {
+func (r *readResponse) addBatch(batch recordbatch.Batch, decoder *recordbatch.Decoder) error {
+	if err := batch.Verify(); err != nil || batch.NextOffset() <= r.To.Next {
 		return err
 	}
 	for rec, err := range decoder.Records(batch) {
 		if err != nil {
 			return err
 		}
-		p.Records = append(p.Records, record{rec.Offset, bytes.Clone(rec.Value)})
+		r.Records = append(r.Records, record{rec.Offset, bytes.Clone(rec.Value)})
 	}
-	p.To.Next, p.To.Epoch = batch.NextOffset(), batch.PartitionLeaderEpoch()
+	r.To.Next, r.To.Epoch = batch.NextOffset(), batch.PartitionLeaderEpoch()
 	return nil
 }

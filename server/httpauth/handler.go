@@ -75,45 +75,45 @@ func New(cfg Config) *Handler {
 }
 
 // Off returns why the console is off, or "".
-func (d *Handler) Off() string { return d.policy.off }
+func (h *Handler) Off() string { return h.policy.off }
 
 // URL returns the address of a console that is on. Call it once the ports are bound.
-func (d *Handler) URL() string { return d.policy.consoleURL(d.cfg.Broker) }
+func (h *Handler) URL() string { return h.policy.consoleURL(h.cfg.Broker) }
 
 // Anonymous reports whether the console is on and asks for no login.
-func (d *Handler) Anonymous() bool { return d.policy.off == "" && !d.policy.secured }
+func (h *Handler) Anonymous() bool { return h.policy.off == "" && !h.policy.secured }
 
 // Open begins to admit requests.
-func (d *Handler) Open(c Cluster) { d.cluster.Store(&c) }
+func (h *Handler) Open(c Cluster) { h.cluster.Store(&c) }
 
 // UsersChanged ends the sessions whose password was changed or deleted, and cancels their requests.
-func (d *Handler) UsersChanged() { d.sessions.dropExpired(time.Now()) }
+func (h *Handler) UsersChanged() { h.sessions.dropExpired(time.Now()) }
 
 // Close ends the requests in progress, and refuses further ones.
-func (d *Handler) Close() { d.end() }
+func (h *Handler) Close() { h.end() }
 
-func (d *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	setSecurityHeaders(w.Header())
-	if status, why := d.refusalReason(r); why != "" {
+	if status, why := h.refusalReason(r); why != "" {
 		http.Error(w, why, status)
 		return
 	}
 	switch path := r.URL.Path; {
-	case d.cluster.Load() == nil || d.life.Err() != nil:
+	case h.cluster.Load() == nil || h.life.Err() != nil:
 		w.Header().Set("Refresh", "2")
-		http.Error(w, "The broker serves no clients now: "+strings.Join(d.cfg.Ready().Reasons, "; "), http.StatusServiceUnavailable)
+		http.Error(w, "The broker serves no clients now: "+strings.Join(h.cfg.Ready().Reasons, "; "), http.StatusServiceUnavailable)
 	case strings.HasPrefix(path, staticPath) && isReadRequest(r):
-		d.cfg.Pages.Routes.ServeHTTP(w, r)
-	case path == "/console" || path == "/console/" || !d.policy.secured && (path == loginPath || path == logoutPath):
+		h.cfg.Pages.Routes.ServeHTTP(w, r)
+	case path == "/console" || path == "/console/" || !h.policy.secured && (path == loginPath || path == logoutPath):
 		http.Redirect(w, r, "/", http.StatusSeeOther)
 	case path == loginPath:
-		d.logIn(w, r)
+		h.logIn(w, r)
 	case path == logoutPath && r.Method == http.MethodPost:
-		d.logOut(w, r)
-	case !d.policy.secured:
-		d.serveAs(w, r, relay.Client{Principal: peer.Anonymous, Listener: d.policy.listeners[0]}, visit.Visit{})
+		h.logOut(w, r)
+	case !h.policy.secured:
+		h.serveAs(w, r, relay.Client{Principal: peer.Anonymous, Listener: h.policy.listeners[0]}, visit.Visit{})
 	default:
-		d.authenticate(w, r)
+		h.authenticate(w, r)
 	}
 }
 
@@ -122,25 +122,25 @@ func isReadRequest(r *http.Request) bool {
 }
 
 // serveAs serves a console page as client c. Its broker connections close when the request ends.
-func (d *Handler) serveAs(w http.ResponseWriter, r *http.Request, c relay.Client, v visit.Visit) {
-	if v.ReadOnly = d.cfg.Broker.Console.ReadOnly; v.ReadOnly && !isReadRequest(r) {
+func (h *Handler) serveAs(w http.ResponseWriter, r *http.Request, c relay.Client, v visit.Visit) {
+	if v.ReadOnly = h.cfg.Broker.Console.ReadOnly; v.ReadOnly && !isReadRequest(r) {
 		http.Error(w, "This console is read-only (console.read.only), so nothing was changed.", http.StatusForbidden)
 		return
 	}
-	if !tryAcquireSlot(w, d.requests) {
+	if !tryAcquireSlot(w, h.requests) {
 		return
 	}
-	defer func() { <-d.requests }()
+	defer func() { <-h.requests }()
 	if !bufferBodyOrReject(w, r, requestBodyBytesMax) {
 		return
 	}
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
-	defer context.AfterFunc(d.life, cancel)()
+	defer context.AfterFunc(h.life, cancel)()
 	defer abortWritesOnCancel(ctx, w)()
-	cluster := *d.cluster.Load()
+	cluster := *h.cluster.Load()
 	c.Remote, v.Bootstrap = remoteAddr(r), cluster.Address(c.Listener)
-	v.OtherRegistry = d.registry
+	v.OtherRegistry = h.registry
 	v.Dial = func(opening context.Context, address string) (net.Conn, error) {
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
@@ -151,7 +151,7 @@ func (d *Handler) serveAs(w http.ResponseWriter, r *http.Request, c relay.Client
 		}
 		return requestConn{nc, context.AfterFunc(ctx, func() { _ = nc.Close() })}, nil
 	}
-	d.cfg.Pages.Routes.ServeHTTP(w, r.WithContext(visit.NewContext(ctx, v)))
+	h.cfg.Pages.Routes.ServeHTTP(w, r.WithContext(visit.NewContext(ctx, v)))
 }
 
 // abortWritesOnCancel sets a write deadline when ctx ends, so a stalled response cannot block the
@@ -175,9 +175,9 @@ type requestConn struct {
 	release func() bool
 }
 
-func (b requestConn) Close() error {
-	b.release()
-	return b.Conn.Close()
+func (r requestConn) Close() error {
+	r.release()
+	return r.Conn.Close()
 }
 
 func remoteAddr(r *http.Request) netip.AddrPort {

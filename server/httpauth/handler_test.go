@@ -60,14 +60,14 @@ func newRig(t *testing.T, pairs ...string) *rig {
 
 func (*rig) Address(string) string { return "localhost:9092" }
 
-func (g *rig) Dial(_ context.Context, c relay.Client, _ string) (net.Conn, error) {
-	g.clients <- c
+func (ri *rig) Dial(_ context.Context, c relay.Client, _ string) (net.Conn, error) {
+	ri.clients <- c
 	near, _ := net.Pipe()
 	return near, nil
 }
 
 // ask sends "METHOD URL" or "METHOD path" from loopback. Headers are pairs, and Remote sets the address.
-func (g *rig) ask(line, body string, headers ...string) *httptest.ResponseRecorder {
+func (ri *rig) ask(line, body string, headers ...string) *httptest.ResponseRecorder {
 	method, target, _ := strings.Cut(line, " ")
 	if target[0] == '/' {
 		target = "http://localhost:9644" + target
@@ -82,14 +82,14 @@ func (g *rig) ask(line, body string, headers ...string) *httptest.ResponseRecord
 		}
 	}
 	w := httptest.NewRecorder()
-	g.ServeHTTP(w, r)
+	ri.ServeHTTP(w, r)
 	return w
 }
 
 const alice = "user=alice&password=secret"
 
-func (g *rig) cookieOfAlice() string {
-	cookie, _, _ := strings.Cut(g.ask("POST "+loginPath, alice).Header().Get("Set-Cookie"), ";")
+func (ri *rig) cookieOfAlice() string {
+	cookie, _, _ := strings.Cut(ri.ask("POST "+loginPath, alice).Header().Get("Set-Cookie"), ";")
 	return cookie
 }
 

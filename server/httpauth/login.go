@@ -38,21 +38,21 @@ type LoginForm struct {
 }
 
 // authenticate serves a page to the user of a session or a certificate, or asks for a login.
-func (d *Handler) authenticate(w http.ResponseWriter, r *http.Request) {
-	if s := d.sessions.acquire(sessionToken(r), time.Now()); s != nil {
-		defer func() { d.sessions.release(s, time.Now()) }()
+func (h *Handler) authenticate(w http.ResponseWriter, r *http.Request) {
+	if s := h.sessions.acquire(sessionToken(r), time.Now()); s != nil {
+		defer func() { h.sessions.release(s, time.Now()) }()
 		ctx, cancel := context.WithDeadline(r.Context(), s.expires)
 		defer cancel()
 		defer context.AfterFunc(s.life, cancel)()
-		d.serveAs(w, r.WithContext(ctx), relay.Client{Principal: s.Principal, Listener: s.Listener}, visit.Visit{Principal: s.Principal, CanLogOut: true})
+		h.serveAs(w, r.WithContext(ctx), relay.Client{Principal: s.Principal, Listener: s.Listener}, visit.Visit{Principal: s.Principal, CanLogOut: true})
 		return
 	}
 	form := LoginForm{Status: http.StatusUnauthorized, Next: "/"}
 	if hasCertificate(r) {
-		c, err := d.clientFromCertificate(r)
-		d.cfg.Audit.Login(audit.Caller{Principal: c.Principal, Remote: r.RemoteAddr, Listener: auditListener}, "SSL", err)
+		c, err := h.clientFromCertificate(r)
+		h.cfg.Audit.Login(audit.Caller{Principal: c.Principal, Remote: r.RemoteAddr, Listener: auditListener}, "SSL", err)
 		if err == nil {
-			d.serveAs(w, r, c, visit.Visit{Principal: c.Principal})
+			h.serveAs(w, r, c, visit.Visit{Principal: c.Principal})
 			return
 		}
 		form.Problem = "Your certificate is no login: " + err.Error() + "."
@@ -62,17 +62,17 @@ func (d *Handler) authenticate(w http.ResponseWriter, r *http.Request) {
 	} else {
 		form.Problem = "You are not logged in, so nothing was changed."
 	}
-	d.showLoginForm(w, r, form)
+	h.showLoginForm(w, r, form)
 }
 
 func hasCertificate(r *http.Request) bool { return r.TLS != nil && len(r.TLS.VerifiedChains) > 0 }
 
 // clientFromCertificate authenticates the request's TLS certificate as a Kafka listener would. The admin listener's own trust
 // store and principal mapping rules are not used, because they may be less strict.
-func (d *Handler) clientFromCertificate(r *http.Request) (relay.Client, error) {
+func (h *Handler) clientFromCertificate(r *http.Request) (relay.Client, error) {
 	cause := errors.New("no client listener takes a certificate alone")
-	for _, listener := range d.policy.certificates {
-		principal, err := d.cfg.Keys.ForListener(listener).PrincipalOf(r.TLS.PeerCertificates)
+	for _, listener := range h.policy.certificates {
+		principal, err := h.cfg.Keys.ForListener(listener).PrincipalOf(r.TLS.PeerCertificates)
 		if err == nil {
 			return relay.Client{Principal: principal, Listener: listener}, nil
 		}
@@ -82,54 +82,54 @@ func (d *Handler) clientFromCertificate(r *http.Request) (relay.Client, error) {
 }
 
 // usableListeners returns listeners without those that require a client certificate, unless they accept the certificate in r.
-func (d *Handler) usableListeners(r *http.Request, listeners []string) []string {
+func (h *Handler) usableListeners(r *http.Request, listeners []string) []string {
 	return slices.DeleteFunc(slices.Clone(listeners), func(listener string) bool {
-		if !needsCertificate(d.cfg.Broker, listener) {
+		if !needsCertificate(h.cfg.Broker, listener) {
 			return false
 		}
 		if !hasCertificate(r) {
 			return true
 		}
-		_, err := d.cfg.Keys.ForListener(listener).PrincipalOf(r.TLS.PeerCertificates)
+		_, err := h.cfg.Keys.ForListener(listener).PrincipalOf(r.TLS.PeerCertificates)
 		return err != nil
 	})
 }
 
-func (d *Handler) showLoginForm(w http.ResponseWriter, r *http.Request, form LoginForm) {
-	form.Passwords = len(d.usableListeners(r, d.policy.passwords)) > 0
-	d.cfg.Pages.Login(w, r, form)
+func (h *Handler) showLoginForm(w http.ResponseWriter, r *http.Request, form LoginForm) {
+	form.Passwords = len(h.usableListeners(r, h.policy.passwords)) > 0
+	h.cfg.Pages.Login(w, r, form)
 }
 
-func (d *Handler) logIn(w http.ResponseWriter, r *http.Request) {
-	listeners := d.usableListeners(r, d.policy.passwords)
+func (h *Handler) logIn(w http.ResponseWriter, r *http.Request) {
+	listeners := h.usableListeners(r, h.policy.passwords)
 	if isReadRequest(r) || len(listeners) == 0 {
-		d.showLoginForm(w, r, LoginForm{Status: http.StatusOK, Next: "/"})
+		h.showLoginForm(w, r, LoginForm{Status: http.StatusOK, Next: "/"})
 		return
 	}
 	if !bufferBodyOrReject(w, r, loginBodyBytesMax) {
 		return
 	}
 	form := LoginForm{Status: http.StatusUnauthorized, Next: safeRedirectPath(r.PostFormValue("next")), User: r.PostFormValue("user")}
-	if !acquireSlot(r, d.logins, loginQueueTimeout) {
+	if !acquireSlot(r, h.logins, loginQueueTimeout) {
 		form.Status, form.Problem = http.StatusServiceUnavailable, "There are too many logins at once. Try again."
-		d.showLoginForm(w, r, form)
+		h.showLoginForm(w, r, form)
 		return
 	}
 	// Use the handler's context, not the request's, so that a client cannot skip the failed-login delay by disconnecting.
-	login, err := d.cfg.Logins.CheckPassword(d.life, audit.Caller{Remote: r.RemoteAddr, Listener: auditListener}, listeners, form.User, r.PostFormValue("password"))
-	<-d.logins
+	login, err := h.cfg.Logins.CheckPassword(h.life, audit.Caller{Remote: r.RemoteAddr, Listener: auditListener}, listeners, form.User, r.PostFormValue("password"))
+	<-h.logins
 	if err != nil {
 		form.Problem = "The user name or the password is wrong."
-		d.showLoginForm(w, r, form)
+		h.showLoginForm(w, r, form)
 		return
 	}
-	d.sessions.drop(sessionToken(r))
-	http.SetCookie(w, sessionCookie(r, d.sessions.add(login, time.Now())))
+	h.sessions.drop(sessionToken(r))
+	http.SetCookie(w, sessionCookie(r, h.sessions.add(login, time.Now())))
 	http.Redirect(w, r, form.Next, http.StatusSeeOther)
 }
 
-func (d *Handler) logOut(w http.ResponseWriter, r *http.Request) {
-	d.sessions.drop(sessionToken(r))
+func (h *Handler) logOut(w http.ResponseWriter, r *http.Request) {
+	h.sessions.drop(sessionToken(r))
 	gone := sessionCookie(r, "")
 	gone.MaxAge = -1
 	http.SetCookie(w, gone)

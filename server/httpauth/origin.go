@@ -22,20 +22,20 @@ func setSecurityHeaders(h http.Header) {
 var crossOrigin http.CrossOriginProtection
 
 // refusalReason returns why a request is refused whatever its credentials, or "".
-func (d *Handler) refusalReason(r *http.Request) (status int, why string) {
-	auto := d.cfg.Broker.Console.Enable == config.ConsoleAuto
+func (h *Handler) refusalReason(r *http.Request) (status int, why string) {
+	auto := h.cfg.Broker.Console.Enable == config.ConsoleAuto
 	switch {
-	case d.policy.off != "":
-		return consoleOffResponse(d.policy.off)
+	case h.policy.off != "":
+		return consoleOffResponse(h.policy.off)
 	case auto && !admin.ArrivedOnLoopback(r):
 		return consoleOffResponse(notOnLoopbackReason)
 	case auto && r.Header.Get("Forwarded")+r.Header.Get("X-Forwarded-For") != "":
 		return consoleOffResponse("this request came through a proxy; set console.enable=true to serve those")
-	case !d.policy.hosts.Match(r.Host):
+	case !h.policy.hosts.Match(r.Host):
 		return http.StatusForbidden, "The console does not know this host name. Open it by its IP address, or add the name to console.hosts."
 	case crossOrigin.Check(r) != nil || isCrossOriginEmbed(r):
 		return http.StatusForbidden, "The console refuses requests from the pages of another origin."
-	case d.policy.secured && r.TLS == nil && !remoteAddr(r).Addr().IsLoopback():
+	case h.policy.secured && r.TLS == nil && !remoteAddr(r).Addr().IsLoopback():
 		return http.StatusForbidden, "A login needs HTTPS or loopback. Open an https address of admin.listeners, or a tunnel to this port."
 	case !isReadRequest(r) && r.Method != http.MethodPost:
 		return http.StatusMethodNotAllowed, "The console takes only GET and POST."

@@ -50,16 +50,16 @@ func NewRegistry(cfg Config, a *authorizer.Authorizer) (*Registry, error) {
 }
 
 // Open begins to admit requests.
-func (g *Registry) Open(api RegistryAPI) { g.api.Store(&api) }
+func (re *Registry) Open(api RegistryAPI) { re.api.Store(&api) }
 
 // Close ends the requests in progress, and refuses further ones.
-func (g *Registry) Close() { g.auth.Close() }
+func (re *Registry) Close() { re.auth.Close() }
 
-func (g *Registry) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (re *Registry) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
-	defer context.AfterFunc(g.auth.life, cancel)()
-	out, refusal := g.serve(w, r.WithContext(ctx))
+	defer context.AfterFunc(re.auth.life, cancel)()
+	out, refusal := re.serve(w, r.WithContext(ctx))
 	if refusal != nil {
 		out = rest.ErrorResponse(refusal)
 	}
@@ -67,7 +67,7 @@ func (g *Registry) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch out.Status {
 	case http.StatusUnauthorized:
 		w.Header().Set("WWW-Authenticate", `Basic realm="schema registry", charset="UTF-8"`)
-		if len(g.auth.policy.tokens) > 0 {
+		if len(re.auth.policy.tokens) > 0 {
 			w.Header().Add("WWW-Authenticate", `Bearer realm="schema registry"`)
 		}
 	case http.StatusServiceUnavailable:
@@ -79,20 +79,20 @@ func (g *Registry) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write(out.Body)
 }
 
-func (g *Registry) serve(w http.ResponseWriter, r *http.Request) (none rest.Response, _ *registry.Error) {
-	if refusal := g.checkRequest(r); refusal != nil {
+func (re *Registry) serve(w http.ResponseWriter, r *http.Request) (none rest.Response, _ *registry.Error) {
+	if refusal := re.checkRequest(r); refusal != nil {
 		return none, refusal
 	}
 	caller := audit.Caller{Principal: peer.Anonymous, Remote: r.RemoteAddr, Listener: config.RegistryListener}
-	if g.auth.policy.secured {
-		if refusal := g.authenticate(r, &caller); refusal != nil {
+	if re.auth.policy.secured {
+		if refusal := re.authenticate(r, &caller); refusal != nil {
 			return none, refusal
 		}
 	}
-	if !acquireSlot(r, g.auth.requests, registryQueueTimeout) {
+	if !acquireSlot(r, re.auth.requests, registryQueueTimeout) {
 		return none, registry.Errorf(registry.CodeUnavailable, "The schema registry has too many requests at once. Try again.")
 	}
-	defer func() { <-g.auth.requests }()
+	defer func() { <-re.auth.requests }()
 	body, err := readLimitedBody(w, r, rest.RequestBodyBytesMax)
 	switch {
 	case errors.As(err, new(*http.MaxBytesError)):
@@ -100,13 +100,13 @@ func (g *Registry) serve(w http.ResponseWriter, r *http.Request) (none rest.Resp
 	case err != nil:
 		return none, registry.Errorf(http.StatusBadRequest, "The request did not arrive whole")
 	}
-	rights := authorizer.Rights{Caller: caller, Authorizer: g.authorizer}
-	return (*g.api.Load())(r.Context(), rights, rest.Request{Method: r.Method, Target: r.URL.EscapedPath() + "?" + r.URL.RawQuery, Body: body}), nil
+	rights := authorizer.Rights{Caller: caller, Authorizer: re.authorizer}
+	return (*re.api.Load())(r.Context(), rights, rest.Request{Method: r.Method, Target: r.URL.EscapedPath() + "?" + r.URL.RawQuery, Body: body}), nil
 }
 
 // checkRequest returns why a request is refused whatever its credentials, or nil.
-func (g *Registry) checkRequest(r *http.Request) *registry.Error {
-	plan := g.auth.policy
+func (re *Registry) checkRequest(r *http.Request) *registry.Error {
+	plan := re.auth.policy
 	kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type"))
 	// Check for DNS rebinding only on loopback or for browsers: programs may use any host name, such as a load balancer's.
 	mayBeRebound := admin.ArrivedOnLoopback(r) || r.Header.Get("Origin")+r.Header.Get("Referer")+r.Header.Get("Sec-Fetch-Site") != "" ||
@@ -122,8 +122,8 @@ func (g *Registry) checkRequest(r *http.Request) *registry.Error {
 		return rest.BodyTooLargeError()
 	case r.ContentLength != 0 && kind != "" && kind != "application/octet-stream" && !strings.HasSuffix(kind, "json"):
 		return registry.Errorf(http.StatusUnsupportedMediaType, "HTTP 415 Unsupported Media Type: send the header Content-Type: %s", rest.ContentType)
-	case g.api.Load() == nil || g.auth.life.Err() != nil:
-		return registry.Errorf(registry.CodeUnavailable, "The broker serves no clients now: %s", strings.Join(g.auth.cfg.Ready().Reasons, "; "))
+	case re.api.Load() == nil || re.auth.life.Err() != nil:
+		return registry.Errorf(registry.CodeUnavailable, "The broker serves no clients now: %s", strings.Join(re.auth.cfg.Ready().Reasons, "; "))
 	}
 	return nil
 }
@@ -135,8 +135,8 @@ func sameOrigin(r *http.Request) bool {
 }
 
 // authenticate verifies the request's password or bearer token, or else its client certificate, and sets caller.Principal.
-func (g *Registry) authenticate(r *http.Request, caller *audit.Caller) *registry.Error {
-	d := g.auth
+func (re *Registry) authenticate(r *http.Request, caller *audit.Caller) *registry.Error {
+	d := re.auth
 	user, password, basic := r.BasicAuth()
 	header := r.Header.Get("Authorization")
 	scheme, jwt, _ := strings.Cut(header, " ")
@@ -159,7 +159,7 @@ func (g *Registry) authenticate(r *http.Request, caller *audit.Caller) *registry
 	if len(listeners) == 0 {
 		return registry.Errorf(registry.CodeUnauthorized, "Unauthorized: log in as at a client listener, with HTTP Basic, a bearer token or a certificate")
 	}
-	token := strings.Join(append([]string{g.salt, header}, listeners...), "\x00")
+	token := strings.Join(append([]string{re.salt, header}, listeners...), "\x00")
 	known := func() bool {
 		s := d.sessions.acquire(token, time.Now())
 		if s != nil {

@@ -41,53 +41,53 @@ type sessions struct {
 }
 
 // add starts a session and returns its token.
-func (t *sessions) add(login sasl.Login, now time.Time) string {
+func (se *sessions) add(login sasl.Login, now time.Time) string {
 	token := rand.Text()
-	t.put(token, login, now)
+	se.put(token, login, now)
 	return token
 }
 
 // put starts a session for token. If the per-user or total session limit is reached, it first evicts the least recently used
 // session that counts towards that limit.
-func (t *sessions) put(token string, login sasl.Login, now time.Time) {
-	t.dropExpired(now)
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.makeRoomLocked(userSessionsMax, func(s *session) bool { return s.Principal == login.Principal })
-	t.makeRoomLocked(sessionsMax, func(*session) bool { return true })
-	if t.all == nil {
-		t.all = map[tokenHash]*session{}
+func (se *sessions) put(token string, login sasl.Login, now time.Time) {
+	se.dropExpired(now)
+	se.mu.Lock()
+	defer se.mu.Unlock()
+	se.makeRoomLocked(userSessionsMax, func(s *session) bool { return s.Principal == login.Principal })
+	se.makeRoomLocked(sessionsMax, func(*session) bool { return true })
+	if se.all == nil {
+		se.all = map[tokenHash]*session{}
 	}
 	s := &session{Login: login, expires: now.Add(sessionLifetime), used: now}
 	s.life, s.end = context.WithCancel(context.Background())
-	t.dropLocked(hashToken(token))
-	t.all[hashToken(token)] = s
+	se.dropLocked(hashToken(token))
+	se.all[hashToken(token)] = s
 }
 
-func (t *sessions) makeRoomLocked(limit int, countsTowardLimit func(*session) bool) {
+func (se *sessions) makeRoomLocked(limit int, countsTowardLimit func(*session) bool) {
 	var oldest tokenHash
 	n := 0
-	for key, s := range t.all {
+	for key, s := range se.all {
 		if !countsTowardLimit(s) {
 			continue
 		}
-		if n++; n == 1 || s.used.Before(t.all[oldest].used) {
+		if n++; n == 1 || s.used.Before(se.all[oldest].used) {
 			oldest = key
 		}
 	}
 	if n >= limit {
-		t.dropLocked(oldest)
+		se.dropLocked(oldest)
 	}
 }
 
 // acquire returns the session of a token, or nil. The caller must release the session.
-func (t *sessions) acquire(token string, now time.Time) *session {
-	t.mu.Lock()
-	defer t.mu.Unlock()
+func (se *sessions) acquire(token string, now time.Time) *session {
+	se.mu.Lock()
+	defer se.mu.Unlock()
 	key := hashToken(token)
-	s := t.all[key]
+	s := se.all[key]
 	if s == nil || s.expired(now) {
-		t.dropLocked(key)
+		se.dropLocked(key)
 		return nil
 	}
 	s.used = now
@@ -95,33 +95,33 @@ func (t *sessions) acquire(token string, now time.Time) *session {
 	return s
 }
 
-func (t *sessions) release(s *session, now time.Time) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
+func (se *sessions) release(s *session, now time.Time) {
+	se.mu.Lock()
+	defer se.mu.Unlock()
 	s.used = now
 	s.requests--
 }
 
-func (t *sessions) drop(token string) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.dropLocked(hashToken(token))
+func (se *sessions) drop(token string) {
+	se.mu.Lock()
+	defer se.mu.Unlock()
+	se.dropLocked(hashToken(token))
 }
 
-func (t *sessions) dropLocked(key tokenHash) {
-	if s := t.all[key]; s != nil {
+func (se *sessions) dropLocked(key tokenHash) {
+	if s := se.all[key]; s != nil {
 		s.end()
-		delete(t.all, key)
+		delete(se.all, key)
 	}
 }
 
 // dropExpired drops the sessions that have timed out or whose login is no longer valid.
-func (t *sessions) dropExpired(now time.Time) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for key, s := range t.all {
+func (se *sessions) dropExpired(now time.Time) {
+	se.mu.Lock()
+	defer se.mu.Unlock()
+	for key, s := range se.all {
 		if s.expired(now) {
-			t.dropLocked(key)
+			se.dropLocked(key)
 		}
 	}
 }

@@ -15,10 +15,10 @@ func loginOf(user string) sasl.Login {
 }
 
 // opens makes one request with a token.
-func (t *sessions) opens(token string, now time.Time) bool {
-	s := t.acquire(token, now)
+func (se *sessions) opens(token string, now time.Time) bool {
+	s := se.acquire(token, now)
 	if s != nil {
-		t.release(s, now)
+		se.release(s, now)
 	}
 	return s != nil
 }

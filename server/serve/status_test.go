@@ -27,18 +27,18 @@ type summariesOnly struct {
 	scans atomic.Int64
 }
 
-func (c *summariesOnly) DeletedTopics() []catalog.DeletedTopic { return nil }
+func (s *summariesOnly) DeletedTopics() []catalog.DeletedTopic { return nil }
 
-func (c *summariesOnly) Partitions() iter.Seq[cluster.TopicPartition] {
-	return func(yield func(cluster.TopicPartition) bool) { yield(c.tp) }
+func (s *summariesOnly) Partitions() iter.Seq[cluster.TopicPartition] {
+	return func(yield func(cluster.TopicPartition) bool) { yield(s.tp) }
 }
 
-func (c *summariesOnly) Summary(cluster.TopicPartition) (catalog.Summary, bool) {
+func (s *summariesOnly) Summary(cluster.TopicPartition) (catalog.Summary, bool) {
 	return catalog.Summary{RemoteEnd: 1, LiveCount: 1, LiveBytes: 100}, true
 }
 
-func (c *summariesOnly) Segments(cluster.TopicPartition, cluster.Offset) iter.Seq2[catalog.Segment, error] {
-	return func(func(catalog.Segment, error) bool) { c.scans.Add(1) }
+func (s *summariesOnly) Segments(cluster.TopicPartition, cluster.Offset) iter.Seq2[catalog.Segment, error] {
+	return func(func(catalog.Segment, error) bool) { s.scans.Add(1) }
 }
 
 type withCatalog struct {
@@ -46,7 +46,7 @@ type withCatalog struct {
 	catalog watch.Catalog
 }
 
-func (m withCatalog) Catalog() watch.Catalog { return m.catalog }
+func (w withCatalog) Catalog() watch.Catalog { return w.catalog }
 
 // The reports behind the commands and the console, and the metrics, must cost the same at any age of the cluster.
 func TestOnlyTheListOfSegmentsReadsCatalogEntries(t *testing.T) {

@@ -24,11 +24,11 @@ func (n *Node) startTransactionRouter(context.Context) error {
 // txnMarkerAppender implements txnroute.Logs.
 type txnMarkerAppender struct{ n *Node }
 
-func (l txnMarkerAppender) AppendMarker(tp cluster.TopicPartition, epoch cluster.LeaderEpoch, m txnroute.Marker) (txnroute.Ack, error) {
-	if l.n.registered.Load() == nil { // the replicas may not be open yet
+func (t txnMarkerAppender) AppendMarker(tp cluster.TopicPartition, epoch cluster.LeaderEpoch, m txnroute.Marker) (txnroute.Ack, error) {
+	if t.n.registered.Load() == nil { // the replicas may not be open yet
 		return nil, partition.ErrNotLeader
 	}
-	p, err := l.n.replicas.Get(tp)
+	p, err := t.n.replicas.Get(tp)
 	if errors.Is(err, replicas.ErrOffline) {
 		return nil, partition.ErrStorage
 	} else if err != nil {
@@ -36,7 +36,7 @@ func (l txnMarkerAppender) AppendMarker(tp cluster.TopicPartition, epoch cluster
 	}
 	req := partition.Marker{
 		ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch, CoordinatorEpoch: m.CoordinatorEpoch, Commit: m.Commit, TxnVersion: m.Version,
-	}.Request(l.n.cfg.Now().UnixMilli())
+	}.Request(t.n.cfg.Now().UnixMilli())
 	req.CurrentLeaderEpoch = epoch
 	_, ack, err := p.Append(req)
 	if ack == nil {

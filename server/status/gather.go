@@ -63,21 +63,21 @@ func (r *Reporter) RegisterPeerHandlers() {
 	peer.Handle(r.Mesh, sharePartitionStatesMethod, peer.InterBroker, r.serveSharePartitionStates)
 }
 
-func (s brokerCall[T]) register(r *Reporter) {
-	peer.Handle(r.Mesh, s.method, peer.InterBroker, func(_ context.Context, _ peer.Identity, req brokerCallRequest) (T, error) {
-		return s.answerLocally(r, req)
+func (c brokerCall[T]) register(r *Reporter) {
+	peer.Handle(r.Mesh, c.method, peer.InterBroker, func(_ context.Context, _ peer.Identity, req brokerCallRequest) (T, error) {
+		return c.answerLocally(r, req)
 	})
 }
 
-func (s brokerCall[T]) answerLocally(r *Reporter, req brokerCallRequest) (none T, _ error) {
+func (c brokerCall[T]) answerLocally(r *Reporter, req brokerCallRequest) (none T, _ error) {
 	if !r.Serving() || r.Replicas == nil {
 		return none, errNotServing
 	}
-	return s.local(r, req.Topic), nil
+	return c.local(r, req.Topic), nil
 }
 
 // gather calls all brokers concurrently. It returns the answers, and the brokers that gave none.
-func (s brokerCall[T]) gather(ctx context.Context, r *Reporter, q Query) (map[cluster.BrokerID]T, []report.UnansweredBroker) {
+func (c brokerCall[T]) gather(ctx context.Context, r *Reporter, q Query) (map[cluster.BrokerID]T, []report.UnansweredBroker) {
 	var req brokerCallRequest
 	if q.topic != nil {
 		req.Topic = q.topic.ID
@@ -86,9 +86,9 @@ func (s brokerCall[T]) gather(ctx context.Context, r *Reporter, q Query) (map[cl
 	replies, errs := make([]T, len(brokers)), make([]error, len(brokers))
 	peer.AskAll(slices.All(brokers), func(i int, b *image.Broker) {
 		if b.ID == r.Self {
-			replies[i], errs[i] = s.answerLocally(r, req)
+			replies[i], errs[i] = c.answerLocally(r, req)
 		} else {
-			replies[i], errs[i] = askNode[T](ctx, r, q.img, b.ID, s.method, req)
+			replies[i], errs[i] = askNode[T](ctx, r, q.img, b.ID, c.method, req)
 		}
 	})
 	answers := map[cluster.BrokerID]T{}

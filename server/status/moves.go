@@ -132,14 +132,14 @@ func (r *Reporter) localReplicaLimit() moves.ReplicaLimits {
 // replicaCounts counts replicas and preferred leaders by broker.
 type replicaCounts struct{ replicas, leaders map[cluster.BrokerID]int }
 
-func (t *replicaCounts) add(replicas []cluster.BrokerID, delta int) {
-	if t.replicas == nil {
-		t.replicas, t.leaders = map[cluster.BrokerID]int{}, map[cluster.BrokerID]int{}
+func (r *replicaCounts) add(replicas []cluster.BrokerID, delta int) {
+	if r.replicas == nil {
+		r.replicas, r.leaders = map[cluster.BrokerID]int{}, map[cluster.BrokerID]int{}
 	}
 	for i, id := range replicas {
-		t.replicas[id] += delta
+		r.replicas[id] += delta
 		if i == 0 {
-			t.leaders[id] += delta
+			r.leaders[id] += delta
 		}
 	}
 }

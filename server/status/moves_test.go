@@ -16,7 +16,7 @@ type withImage struct {
 	img *image.Image
 }
 
-func (m withImage) Image() *image.Image { return m.img }
+func (w withImage) Image() *image.Image { return w.img }
 
 func TestMovesHaveNoSizesWhileALeaderIsSilent(t *testing.T) {
 	img := pausedImage(t, "shop")

@@ -55,16 +55,16 @@ func fullName(namespace, name string) string {
 	return namespace + "." + name
 }
 
-func (names *avroTypeBuilder) node(s *avro.SchemaNode, namespace string) *node {
-	if names.budget.Spend(1, len(namespace)) != nil {
+func (a *avroTypeBuilder) node(s *avro.SchemaNode, namespace string) *node {
+	if a.budget.Spend(1, len(namespace)) != nil {
 		return scalarTypeNode(kindString)
 	}
 	k, defined := avroKinds[s.Type]
 	if !defined {
-		if t := names.nodes[fullName(namespace, s.Type)]; t != nil {
+		if t := a.nodes[fullName(namespace, s.Type)]; t != nil {
 			return t
 		}
-		if t := names.nodes[s.Type]; t != nil {
+		if t := a.nodes[s.Type]; t != nil {
 			return t
 		}
 		return scalarTypeNode(kindString) // values of this type then fail to convert
@@ -78,7 +78,7 @@ func (names *avroTypeBuilder) node(s *avro.SchemaNode, namespace string) *node {
 	}
 	if k == kindStruct || s.Type == "enum" || s.Type == "fixed" {
 		t.name = fullName(s.Namespace, s.Name)
-		names.nodes[t.name], t.avro = t, t.name
+		a.nodes[t.name], t.avro = t, t.name
 		for _, alias := range s.Aliases {
 			t.aliases = append(t.aliases, shortName(alias))
 		}
@@ -87,17 +87,17 @@ func (names *avroTypeBuilder) node(s *avro.SchemaNode, namespace string) *node {
 	switch k {
 	case kindStruct:
 		for i := range s.Fields {
-			t.fields = append(t.fields, field{s.Fields[i].Name, names.node(&s.Fields[i].Type, namespace)})
+			t.fields = append(t.fields, field{s.Fields[i].Name, a.node(&s.Fields[i].Type, namespace)})
 		}
 	case kindList:
-		t.fields = []field{{node: names.node(s.Items, namespace)}}
+		t.fields = []field{{node: a.node(s.Items, namespace)}}
 	case kindMap:
-		t.fields = []field{{node: scalarTypeNode(kindString)}, {node: names.node(s.Values, namespace)}}
+		t.fields = []field{{node: scalarTypeNode(kindString)}, {node: a.node(s.Values, namespace)}}
 	case kindUnion:
 		t.index = map[string]int{}
 		for i := range s.Branches {
 			if s.Branches[i].Type != "null" {
-				branch := names.node(&s.Branches[i], namespace)
+				branch := a.node(&s.Branches[i], namespace)
 				t.index[branch.name] = len(t.fields)
 				t.fields = append(t.fields, field{branch.name, branch})
 			}

@@ -30,9 +30,9 @@ type columnAndType struct {
 }
 
 // convertForFirstFittingColumn converts v for the first of columns that can store it without loss.
-func (x *conversion) convertForFirstFittingColumn(columns []*column, t, enclosingUnion *node, v *value) (value, bool) {
+func (co *conversion) convertForFirstFittingColumn(columns []*column, t, enclosingUnion *node, v *value) (value, bool) {
 	for _, c := range columns {
-		if out, ok := x.convert(c, t, enclosingUnion, v); ok || x.budget.Spend(0, budgetBytesPerCell) != nil {
+		if out, ok := co.convert(c, t, enclosingUnion, v); ok || co.budget.Spend(0, budgetBytesPerCell) != nil {
 			out.at = c.at
 			return out, ok
 		}
@@ -41,54 +41,54 @@ func (x *conversion) convertForFirstFittingColumn(columns []*column, t, enclosin
 }
 
 // convert converts v to the type of column c. It returns false if that would lose data or exceed the row's budget.
-func (x *conversion) convert(c *column, t, enclosingUnion *node, v *value) (value, bool) {
+func (co *conversion) convert(c *column, t, enclosingUnion *node, v *value) (value, bool) {
 	switch t = t.unwrapOptional(); {
 	case !v.set:
 		return value{}, true
 	case t.kind == kindUnion && !slices.Contains(c.Avro, anyAvroName):
-		return x.convert(c, t.fields[v.n].node, t, &v.children[0])
+		return co.convert(c, t.fields[v.n].node, t, &v.children[0])
 	case !c.acceptsAvroName(t, enclosingUnion):
 		return value{}, false
 	case c.holdsAllValuesOf(t):
 		return *v, true
 	case c.kind == kindJSON:
-		return bytesValue(x.appendJSON(nil, t, v)), true
+		return bytesValue(co.appendJSON(nil, t, v)), true
 	case c.kind == kindUnion:
-		if x.routes[columnAndType{c, t}] == nil {
-			x.routes[columnAndType{c, t}] = [][]*column{candidateColumns(c.children, t)}
+		if co.routes[columnAndType{c, t}] == nil {
+			co.routes[columnAndType{c, t}] = [][]*column{candidateColumns(c.children, t)}
 		}
-		out, ok := x.allocConvertedValue(1)
+		out, ok := co.allocConvertedValue(1)
 		if ok {
-			out.children[0], ok = x.convertForFirstFittingColumn(x.routes[columnAndType{c, t}][0], t, enclosingUnion, v)
+			out.children[0], ok = co.convertForFirstFittingColumn(co.routes[columnAndType{c, t}][0], t, enclosingUnion, v)
 		}
 		return out, ok
 	case c.kind != t.kind && t.retainsJSONText():
-		return x.decodeJSONAs(c, v.bytes)
+		return co.decodeJSONAs(c, v.bytes)
 	case c.kind != t.kind || c.kind < kindStruct:
 		return convertScalar(c, t, v)
 	case c.kind == kindStruct:
-		return x.convertRecord(c, t, v)
+		return co.convertRecord(c, t, v)
 	}
-	return x.convertListOrMap(c, t, v)
+	return co.convertListOrMap(c, t, v)
 }
 
-func (x *conversion) allocConvertedValue(n int) (value, bool) {
-	if x.budget.Spend(0, n*budgetBytesPerConvertedValue) != nil {
+func (co *conversion) allocConvertedValue(n int) (value, bool) {
+	if co.budget.Spend(0, n*budgetBytesPerConvertedValue) != nil {
 		return value{}, false
 	}
-	return x.allocNested(n), true
+	return co.allocNested(n), true
 }
 
 // convertRecord converts a struct. It omits a field that has no column, and records the loss.
-func (x *conversion) convertRecord(c *column, t *node, v *value) (value, bool) {
-	holders, known := x.routes[columnAndType{c, t}]
+func (co *conversion) convertRecord(c *column, t *node, v *value) (value, bool) {
+	holders, known := co.routes[columnAndType{c, t}]
 	if !known {
 		for _, f := range t.fields {
 			holders = append(holders, c.columnsOf(source{Field: f.name}, t))
 		}
-		x.routes[columnAndType{c, t}] = holders
+		co.routes[columnAndType{c, t}] = holders
 	}
-	out, ok := x.allocConvertedValue(len(t.fields))
+	out, ok := co.allocConvertedValue(len(t.fields))
 	out.children = out.children[:0]
 	for i, f := range t.fields {
 		if !ok || !v.children[i].set {
@@ -97,15 +97,15 @@ func (x *conversion) convertRecord(c *column, t *node, v *value) (value, bool) {
 		if h, of := holders[i], f.unwrapOptional(); h != nil && h[0].holdsAllValuesOf(of) && h[0].acceptsAvroName(of, of) { // the fast path, which most fields take
 			v.children[i].at = h[0].at
 			out.children = append(out.children, v.children[i])
-		} else if child, held := x.convertForFirstFittingColumn(holders[i], f.node, f.node, &v.children[i]); held {
+		} else if child, held := co.convertForFirstFittingColumn(holders[i], f.node, f.node, &v.children[i]); held {
 			out.children = append(out.children, child)
-		} else if x.lost == nil {
-			x.lost = wrapErrorWithField(f.name, errNoColumn)
+		} else if co.lost == nil {
+			co.lost = wrapErrorWithField(f.name, errNoColumn)
 		}
 	}
-	if v.more && t.json && len(x.jsonTypeFor(c).index) > len(t.fields) {
+	if v.more && t.json && len(co.jsonTypeFor(c).index) > len(t.fields) {
 		// Properties that this schema lacks may have columns from other versions of the schema.
-		all, _ := x.decodeJSONAs(c, v.bytes)
+		all, _ := co.decodeJSONAs(c, v.bytes)
 		for _, child := range all.children {
 			if _, known := t.index[c.children[child.at].Field]; !known {
 				out.children = append(out.children, child)
@@ -116,43 +116,43 @@ func (x *conversion) convertRecord(c *column, t *node, v *value) (value, bool) {
 }
 
 // convertListOrMap converts a list or a map.
-func (x *conversion) convertListOrMap(c *column, t *node, v *value) (value, bool) {
-	if x.spend(0, len(v.children)/len(c.children)*c.cells*budgetBytesPerCell) != nil {
+func (co *conversion) convertListOrMap(c *column, t *node, v *value) (value, bool) {
+	if co.spend(0, len(v.children)/len(c.children)*c.cells*budgetBytesPerCell) != nil {
 		return value{}, false
 	}
 	if element := t.fields[0].unwrapOptional(); c.kind == kindList && c.children[0].holdsAllValuesOf(element) && c.children[0].acceptsAvroName(element, element) {
 		return *v, true
 	}
-	out, ok := x.allocConvertedValue(len(v.children))
+	out, ok := co.allocConvertedValue(len(v.children))
 	for i := 0; ok && i < len(v.children); i++ {
 		of := t.fields[i%len(c.children)].node
-		out.children[i], ok = x.convert(c.children[i%len(c.children)], of, of, &v.children[i])
+		out.children[i], ok = co.convert(c.children[i%len(c.children)], of, of, &v.children[i])
 	}
 	return out, ok
 }
 
 // decodeJSONAs decodes JSON text as the column's type, so that values stay in the same column after their schema becomes less
 // strict. Even when it returns false, the result has those fields of an object that fit.
-func (x *conversion) decodeJSONAs(c *column, text []byte) (value, bool) {
-	lost, partial := x.lost, x.partial
-	defer func() { x.lost, x.partial = lost, partial }()
-	x.lost, x.partial = nil, false
-	t := x.jsonTypeFor(c)
-	if x.budget.Spend(0, len(text)) != nil {
+func (co *conversion) decodeJSONAs(c *column, text []byte) (value, bool) {
+	lost, partial := co.lost, co.partial
+	defer func() { co.lost, co.partial = lost, partial }()
+	co.lost, co.partial = nil, false
+	t := co.jsonTypeFor(c)
+	if co.budget.Spend(0, len(text)) != nil {
 		return value{}, false
 	}
-	v, err := x.jsonDocument(t, text)
+	v, err := co.jsonDocument(t, text)
 	if err != nil || t.kind == kindDouble && math.Abs(v.f) >= 1<<53 && !slices.ContainsFunc(text, func(b byte) bool { return b == '.' || b > '9' }) {
 		return value{}, false // a double would round such an integer
 	}
-	out, ok := x.convert(c, t, t, &v)
-	return out, ok && x.lost == nil && !x.partial
+	out, ok := co.convert(c, t, t, &v)
+	return out, ok && co.lost == nil && !co.partial
 }
 
 // jsonTypeFor returns a type that decodes one level of JSON for a column.
-func (x *conversion) jsonTypeFor(c *column) *node {
-	if x.readers[c] != nil {
-		return x.readers[c]
+func (co *conversion) jsonTypeFor(c *column) *node {
+	if co.readers[c] != nil {
+		return co.readers[c]
 	}
 	t := scalarTypeNode(c.kind)
 	switch c.kind {
@@ -172,7 +172,7 @@ func (x *conversion) jsonTypeFor(c *column) *node {
 			}
 		}
 	}
-	x.readers[c] = t
+	co.readers[c] = t
 	return t
 }
 

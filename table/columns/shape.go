@@ -67,20 +67,20 @@ type node struct {
 	optional *node
 }
 
-// unwrapOptional returns the non-null branch of an optional type, or else t.
-func (t *node) unwrapOptional() *node { return cmp.Or(t.optional, t) }
+// unwrapOptional returns the non-null branch of an optional type, or else n.
+func (n *node) unwrapOptional() *node { return cmp.Or(n.optional, n) }
 
-func (t *node) named() bool { return t.avro != "" && t.avro != unnamedAvroType }
+func (n *node) named() bool { return n.avro != "" && n.avro != unnamedAvroType }
 
 // retainsJSONText reports whether decoded values of this type keep their original JSON text in value.bytes.
-func (t *node) retainsJSONText() bool { return t.kind == kindJSON || t.json && t.kind != kindString }
+func (n *node) retainsJSONText() bool { return n.kind == kindJSON || n.json && n.kind != kindString }
 
 // branches returns the branches of a union, or else the type itself.
-func (t *node) branches() []field {
-	if t.kind == kindUnion {
-		return t.fields
+func (n *node) branches() []field {
+	if n.kind == kindUnion {
+		return n.fields
 	}
-	return []field{{t.name, t}}
+	return []field{{n.name, n}}
 }
 
 type field struct {
@@ -192,19 +192,19 @@ type shapeKey struct {
 }
 
 // Read returns an EncodedValue for payload, the bytes after the schema id. It builds the schema's Shape on first use.
-func (known ShapeCache) Read(id int32, schema *format.Schema, payload []byte) EncodedValue {
+func (s ShapeCache) Read(id int32, schema *format.Schema, payload []byte) EncodedValue {
 	message, body, err := schema.Body(payload)
 	if err != nil {
 		return EncodedValue{SchemaID: id, Err: fmt.Errorf("the value does not fit schema %d: %w", id, err)}
 	}
 	key := shapeKey{schema, message}
-	if first := (shapeKey{schema: schema}); known[first] == nil {
-		known[first] = ShapeOf(schema, message)
+	if first := (shapeKey{schema: schema}); s[first] == nil {
+		s[first] = ShapeOf(schema, message)
 	}
-	if known[key] == nil {
-		known[key] = known[shapeKey{schema: schema}].messages.shape(message)
+	if s[key] == nil {
+		s[key] = s[shapeKey{schema: schema}].messages.shape(message)
 	}
-	return EncodedValue{SchemaID: id, Shape: known[key], Payload: body}
+	return EncodedValue{SchemaID: id, Shape: s[key], Payload: body}
 }
 
 // HasColumns reports whether the schema describes its values well enough to derive columns.

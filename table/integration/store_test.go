@@ -162,8 +162,8 @@ type nextVersion struct {
 	base *table.Table
 }
 
-func (c nextVersion) CommitTable(_ context.Context, _ table.Identifier, _ []table.Requirement, updates []table.Update) (table.Metadata, string, error) {
-	meta, err := table.UpdateTableMetadata(c.base.Metadata(), updates, "")
+func (n nextVersion) CommitTable(_ context.Context, _ table.Identifier, _ []table.Requirement, updates []table.Update) (table.Metadata, string, error) {
+	meta, err := table.UpdateTableMetadata(n.base.Metadata(), updates, "")
 	if err != nil {
 		return nil, "", err
 	}

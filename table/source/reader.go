@@ -397,17 +397,17 @@ type limitedDecompressor struct {
 	outputs map[*byte][]byte // by the address of the input, so that decodeRecords need not decompress again
 }
 
-func (u *limitedDecompressor) Decompress(src []byte, codec kgo.CompressionCodecType) ([]byte, error) {
-	if u.bytes >= chunkDecompressedBytesMax {
+func (l *limitedDecompressor) Decompress(src []byte, codec kgo.CompressionCodecType) ([]byte, error) {
+	if l.bytes >= chunkDecompressedBytesMax {
 		return nil, errChunkFull
 	}
 	out, err := decompressor.Decompress(src, codec)
-	u.bytes += cap(out)
-	if u.outputs == nil {
-		u.outputs = map[*byte][]byte{}
+	l.bytes += cap(out)
+	if l.outputs == nil {
+		l.outputs = map[*byte][]byte{}
 	}
 	if len(src) > 0 {
-		u.outputs[&src[0]] = out
+		l.outputs[&src[0]] = out
 	}
 	return out, err
 }

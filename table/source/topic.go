@@ -29,7 +29,7 @@ type topicMetadata struct {
 	leaders, epochs []int32
 }
 
-func (l topicMetadata) topicID() string { return base64.RawURLEncoding.EncodeToString(l.id[:]) }
+func (t topicMetadata) topicID() string { return base64.RawURLEncoding.EncodeToString(t.id[:]) }
 
 func (t Topic) withTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, t.Conn.Flags.Timeout)

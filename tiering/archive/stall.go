@@ -21,12 +21,12 @@ type stallDetector struct {
 
 // stablePrefixIfStalled returns the part of the next segment below the last stable offset, if its upload is urgent
 // and that offset is stuck. It is used when no whole segment is ready for upload.
-func (w *stallDetector) stablePrefixIfStalled(s uploadState, st partition.Status) []locallog.SegmentInfo {
+func (d *stallDetector) stablePrefixIfStalled(s uploadState, st partition.Status) []locallog.SegmentInfo {
 	from, end := max(s.summary.RemoteEnd, st.LogStartOffset), st.LastStableOffset
-	if w.at != end || s.now.Before(w.since) {
-		*w = stallDetector{at: end, since: s.now}
+	if d.at != end || s.now.Before(d.since) {
+		*d = stallDetector{at: end, since: s.now}
 	}
-	if from >= min(end, s.urgentBelow) || s.now.Sub(w.since) < stableOffsetStallTimeout || s.summary.Importing() || st.LeaderEpoch != s.epoch {
+	if from >= min(end, s.urgentBelow) || s.now.Sub(d.since) < stableOffsetStallTimeout || s.summary.Importing() || st.LeaderEpoch != s.epoch {
 		return nil
 	}
 	for _, segment := range st.Segments {

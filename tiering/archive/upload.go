@@ -192,10 +192,10 @@ type uploadAttempt struct {
 }
 
 // uploaded reports whether the attempt has ended, and the store has its object.
-func (f *uploadAttempt) uploaded() bool {
+func (u *uploadAttempt) uploaded() bool {
 	select {
-	case <-f.done:
-		return f.err == nil
+	case <-u.done:
+		return u.err == nil
 	default:
 		return false
 	}

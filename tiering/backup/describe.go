@@ -69,12 +69,12 @@ func topicOf(t *image.Topic, inherited map[string]string) Topic {
 }
 
 // readGroupOffsets reads a partition of the offsets topic. CreatedMs stays 0.
-func (k *Writer) readGroupOffsets(partition int32) (*Offsets, error) {
+func (w *Writer) readGroupOffsets(partition int32) (*Offsets, error) {
 	all := &Offsets{}
-	if err := k.cfg.Queues(partition, func(q group.StoredQueue) { all.Queues = append(all.Queues, shareQueueFromStored(q)) }); err != nil {
+	if err := w.cfg.Queues(partition, func(q group.StoredQueue) { all.Queues = append(all.Queues, shareQueueFromStored(q)) }); err != nil {
 		return all, err
 	}
-	return all, k.cfg.Committed(partition, func(id string, o group.StoredOffset) {
+	return all, w.cfg.Committed(partition, func(id string, o group.StoredOffset) {
 		if n := len(all.Groups); n == 0 || all.Groups[n-1].ID != id {
 			all.Groups = append(all.Groups, Group{ID: id})
 		}

@@ -52,7 +52,7 @@ func (f *Flusher) RegisterHandler() {
 const flushStepTimeout = 20 * time.Second
 
 // AdvanceFlush takes each item one step further, and returns them in order. It does not wait for uploads.
-func (k *Writer) AdvanceFlush(ctx context.Context, items []FlushItem) []FlushItem {
+func (w *Writer) AdvanceFlush(ctx context.Context, items []FlushItem) []FlushItem {
 	ctx, cancel := context.WithTimeout(ctx, flushStepTimeout)
 	defer cancel()
 	var steps errgroup.Group
@@ -69,10 +69,10 @@ func (k *Writer) AdvanceFlush(ctx context.Context, items []FlushItem) []FlushIte
 				if it.Recovery {
 					on = onRecovery
 				}
-				err = k.save(ctx, it.Series, on)
+				err = w.save(ctx, it.Series, on)
 				it.Done = err == nil
 			default:
-				err = k.advancePartitionFlush(it)
+				err = w.advancePartitionFlush(it)
 			}
 			if err != nil {
 				it.Why = err.Error()
@@ -84,8 +84,8 @@ func (k *Writer) AdvanceFlush(ctx context.Context, items []FlushItem) []FlushIte
 	return items
 }
 
-func (k *Writer) advancePartitionFlush(it *FlushItem) error {
-	r, ok := k.cfg.Replica(it.Partition)
+func (w *Writer) advancePartitionFlush(it *FlushItem) error {
+	r, ok := w.cfg.Replica(it.Partition)
 	if !ok {
 		return errNotWriter
 	}
@@ -93,8 +93,8 @@ func (k *Writer) advancePartitionFlush(it *FlushItem) error {
 	if !s.Leading || s.Offline != nil {
 		return errNotWriter
 	}
-	damage := k.cfg.Damage(it.Partition)
-	sum, _ := k.cfg.Catalog.Summary(it.Partition)
+	damage := w.cfg.Damage(it.Partition)
+	sum, _ := w.cfg.Catalog.Summary(it.Partition)
 	if it.Damaged {
 		it.Generation = sum.Generation
 	}
@@ -124,14 +124,14 @@ func (k *Writer) advancePartitionFlush(it *FlushItem) error {
 		}
 	}
 	if uploadedEndOffset(&s) < it.End {
-		k.cfg.ExpediteUpload(it.Partition, it.End)
+		w.cfg.ExpediteUpload(it.Partition, it.End)
 	}
 	if it.Bytes > 0 || !held && uploadedEndOffset(&s) < it.End {
-		it.Why = k.cfg.UploadError(it.Partition)
+		it.Why = w.cfg.UploadError(it.Partition)
 		return nil
 	}
-	if sum, _ = k.cfg.Catalog.Summary(it.Partition); sum.RemoteEnd > 0 {
-		if written, err := k.cfg.ManifestCovers(it.Partition, s.LeaderEpoch, it.Start, min(it.End, sum.RemoteEnd), it.Generation); !written {
+	if sum, _ = w.cfg.Catalog.Summary(it.Partition); sum.RemoteEnd > 0 {
+		if written, err := w.cfg.ManifestCovers(it.Partition, s.LeaderEpoch, it.Start, min(it.End, sum.RemoteEnd), it.Generation); !written {
 			return err
 		}
 	}

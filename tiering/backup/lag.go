@@ -54,8 +54,8 @@ func uploadedEndOffset(s *partition.Status) cluster.Offset {
 }
 
 // UnsavedRecords returns the records of a partition that would be lost if all disks were lost now.
-func (k *Writer) UnsavedRecords(s *partition.Status) UnsavedRecords {
-	t, ok := k.cfg.Image().TopicByID(s.Partition.Topic)
+func (w *Writer) UnsavedRecords(s *partition.Status) UnsavedRecords {
+	t, ok := w.cfg.Image().TopicByID(s.Partition.Topic)
 	if !ok {
 		return UnsavedRecords{}
 	}
@@ -79,8 +79,8 @@ func unsavedRecordsOf(s *partition.Status, topicCreated time.Time) UnsavedRecord
 }
 
 // SealDeadline returns when remote.copy.max.lag.ms seals a partition's active segment at the latest, or zero.
-func (k *Writer) SealDeadline(s *partition.Status, settings config.Topic) time.Time {
-	e := k.UnsavedRecords(s)
+func (w *Writer) SealDeadline(s *partition.Status, settings config.Topic) time.Time {
+	e := w.UnsavedRecords(s)
 	if e.Records == 0 || UnboundedUploadLagReason(settings) != "" {
 		return time.Time{}
 	}
@@ -97,43 +97,43 @@ type leadership struct {
 }
 
 // uploadDueAt returns when the unsaved records from an offset on must be uploaded (B3).
-func (t *leadership) uploadDueAt(from cluster.Offset, since time.Time) time.Time {
-	grace := t.lag / lagReserveDivisor
-	at := since.Add(t.lag - grace - sealInterval)
-	if soon := t.began.Add(grace); from < t.inherited && soon.Before(at) {
+func (l *leadership) uploadDueAt(from cluster.Offset, since time.Time) time.Time {
+	grace := l.lag / lagReserveDivisor
+	at := since.Add(l.lag - grace - sealInterval)
+	if soon := l.began.Add(grace); from < l.inherited && soon.Before(at) {
 		return soon
 	}
 	return at
 }
 
 // sealDueSegments seals and uploads the records that are about to exceed remote.copy.max.lag.ms.
-func (k *Writer) sealDueSegments(ctx context.Context) {
-	k.cfg.Due.Visit(k.cfg.Now(), func(tp cluster.TopicPartition) time.Time {
-		if r, ok := k.cfg.Replica(tp); ok && ctx.Err() == nil {
+func (w *Writer) sealDueSegments(ctx context.Context) {
+	w.cfg.Due.Visit(w.cfg.Now(), func(tp cluster.TopicPartition) time.Time {
+		if r, ok := w.cfg.Replica(tp); ok && ctx.Err() == nil {
 			epoch, leading := r.Leading()
 			if settings := r.Settings(); leading && UnboundedUploadLagReason(settings) == "" {
-				return k.sealIfDue(r, epoch, settings.TierCopyMaxLag)
+				return w.sealIfDue(r, epoch, settings.TierCopyMaxLag)
 			}
 		}
-		delete(k.leaderships, tp)
+		delete(w.leaderships, tp)
 		return due.Never
 	})
 }
 
 // sealIfDue seals and uploads a partition's unsaved records if they are due, and returns their due time.
-func (k *Writer) sealIfDue(r Replica, epoch cluster.LeaderEpoch, lag time.Duration) time.Time {
-	tp, now := r.TopicPartition(), k.cfg.Now()
+func (w *Writer) sealIfDue(r Replica, epoch cluster.LeaderEpoch, lag time.Duration) time.Time {
+	tp, now := r.TopicPartition(), w.cfg.Now()
 	if r.CheckWritable() != nil {
-		delete(k.leaderships, tp)
+		delete(w.leaderships, tp)
 		return due.Poll
 	}
-	s, t := r.Status(), k.leaderships[tp]
+	s, t := r.Status(), w.leaderships[tp]
 	if t == nil || t.epoch != epoch {
 		t = &leadership{epoch: epoch, began: now, inherited: s.LogEndOffset}
-		k.leaderships[tp] = t
+		w.leaderships[tp] = t
 	}
 	t.lag = lag
-	e := k.UnsavedRecords(&s)
+	e := w.UnsavedRecords(&s)
 	if e.Records == 0 {
 		return due.Never
 	}
@@ -145,7 +145,7 @@ func (k *Writer) sealIfDue(r Replica, epoch cluster.LeaderEpoch, lag time.Durati
 	case s.PendingSegments > s.HeldSegments:
 		// Upload the already sealed segment instead of rolling again, which would create thousands of segments in a
 		// store outage.
-		k.cfg.ExpediteUpload(tp, uploadedEndOffset(&s)+1)
+		w.cfg.ExpediteUpload(tp, uploadedEndOffset(&s)+1)
 	}
 	return at
 }

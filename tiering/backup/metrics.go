@@ -10,35 +10,35 @@ import (
 )
 
 // Collectors returns the metrics for the caller to register.
-func (k *Writer) Collectors() []prometheus.Collector {
+func (w *Writer) Collectors() []prometheus.Collector {
 	gauge := func(name, help string, f func() float64) prometheus.Collector {
 		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, f)
 	}
 	return []prometheus.Collector{
 		gauge("strandline_remote_restore_pending", "1 from a start on restored disks until `tier resume`, else 0.",
 			func() float64 {
-				if k.cfg.Image().RestoreAwaitsResume() {
+				if w.cfg.Image().RestoreAwaitsResume() {
 					return 1
 				}
 				return 0
 			}),
 		gauge("strandline_remote_unsaved_records", "Decided records of the tiered partitions led here that are not in the store.", func() float64 {
-			return float64(k.sumUnsaved().records)
+			return float64(w.sumUnsaved().records)
 		}),
 		gauge("strandline_remote_unsaved_seconds", "Age of the oldest decided record of the tiered partitions led here that is not in the store.", func() float64 {
-			return k.sumUnsaved().oldest.Seconds()
+			return w.sumUnsaved().oldest.Seconds()
 		}),
 		gauge("strandline_remote_overdue_seconds", "How far a record that is not in the store is past remote.copy.max.lag.ms, or how long writes of metadata or group offsets have failed.", func() float64 {
-			failing, _ := k.FailingFor()
-			return max(k.sumUnsaved().overdue, failing).Seconds()
+			failing, _ := w.FailingFor()
+			return max(w.sumUnsaved().overdue, failing).Seconds()
 		}),
 		gauge("strandline_remote_uncovered_topics", "Topics to which remote.copy.max.lag.ms does not apply. It is 0 in a cluster that does not use its store.", func() float64 {
-			img, count := k.cfg.Image(), 0.0
-			if !k.StoreInUse() || k.cfg.Broker.Store.Attached {
+			img, count := w.cfg.Image(), 0.0
+			if !w.StoreInUse() || w.cfg.Broker.Store.Attached {
 				return 0
 			}
 			for t := range img.Topics() {
-				if !cluster.IsCoordinatorTopic(t.Name) && UnboundedUploadLagReason(config.EffectiveTopic(k.configLayers(img, t))) != "" {
+				if !cluster.IsCoordinatorTopic(t.Name) && UnboundedUploadLagReason(config.EffectiveTopic(w.configLayers(img, t))) != "" {
 					count++
 				}
 			}
@@ -52,15 +52,15 @@ type unsavedTotals struct {
 	oldest, overdue time.Duration
 }
 
-func (k *Writer) sumUnsaved() (sum unsavedTotals) {
-	for r := range k.cfg.Replicas() {
+func (w *Writer) sumUnsaved() (sum unsavedTotals) {
+	for r := range w.cfg.Replicas() {
 		settings := r.Settings()
 		if _, leading := r.Leading(); !leading || !settings.Tiered || r.CheckWritable() != nil {
 			continue
 		}
 		s := r.Status()
-		if e := k.UnsavedRecords(&s); e.Records > 0 {
-			age := k.cfg.Now().Sub(e.Since)
+		if e := w.UnsavedRecords(&s); e.Records > 0 {
+			age := w.cfg.Now().Sub(e.Since)
 			sum.records, sum.oldest = sum.records+e.Records, max(sum.oldest, age)
 			if UnboundedUploadLagReason(settings) == "" {
 				sum.overdue = max(sum.overdue, age-settings.TierCopyMaxLag)

@@ -19,17 +19,17 @@ type Guard interface {
 }
 
 // StoreInUse reports whether the cluster uses its store. If not, only a flush writes there.
-func (k *Writer) StoreInUse() bool {
-	return k.cfg.Gate.InUse() || k.cfg.Broker.Static["remote.store.url"] != "" && !k.cfg.Gate.TierIsOff()
+func (w *Writer) StoreInUse() bool {
+	return w.cfg.Gate.InUse() || w.cfg.Broker.Static["remote.store.url"] != "" && !w.cfg.Gate.TierIsOff()
 }
 
 // confirmMayWrite returns nil once the image is up to date and this broker may change the store.
-func (k *Writer) confirmMayWrite(ctx context.Context) error {
-	if err := k.cfg.Guard.Problem(); err != nil || !k.cfg.Image().Clustered() {
+func (w *Writer) confirmMayWrite(ctx context.Context) error {
+	if err := w.cfg.Guard.Problem(); err != nil || !w.cfg.Image().Clustered() {
 		return err
 	}
-	if err := k.cfg.Gate.MayUpload(); err != nil {
+	if err := w.cfg.Gate.MayUpload(); err != nil {
 		return err
 	}
-	return k.cfg.Gate.ConfirmSweep(ctx)
+	return w.cfg.Gate.ConfirmSweep(ctx)
 }

@@ -45,13 +45,13 @@ const (
 )
 
 // mustAwaitRecovery reports whether saving the snapshot or the group offsets must wait for a recovery to finish (B6).
-func (o saveTrigger) mustAwaitRecovery(img *image.Image, id Series) bool {
-	return o != onRecovery && (img.Recovering() || id == SnapshotSeries && len(img.TopicsWithHold(cluster.HoldOffline)) > 0)
+func (s saveTrigger) mustAwaitRecovery(img *image.Image, id Series) bool {
+	return s != onRecovery && (img.Recovering() || id == SnapshotSeries && len(img.TopicsWithHold(cluster.HoldOffline)) > 0)
 }
 
 // forcesWrite reports whether to write a backup object even if it is unchanged. A flush always writes the
 // snapshot, because `tier recover` shows its date, and an old date would suggest that the flush failed.
-func (o saveTrigger) forcesWrite(id Series) bool { return o == onFlush && id == SnapshotSeries }
+func (s saveTrigger) forcesWrite(id Series) bool { return s == onFlush && id == SnapshotSeries }
 
 type digest [sha256.Size]byte
 
@@ -108,16 +108,16 @@ func snapshotWriterBroker(img *image.Image) cluster.BrokerID {
 }
 
 // writerPositionOf returns this broker's position in the log that a series backs up, or false if another broker is its writer.
-func (k *Writer) writerPositionOf(id Series) (writerPosition, bool) {
-	img := k.cfg.Image()
+func (w *Writer) writerPositionOf(id Series) (writerPosition, bool) {
+	img := w.cfg.Image()
 	if id == SnapshotSeries {
-		return writerPosition{position: img.Index()}, snapshotWriterBroker(img) == k.self()
+		return writerPosition{position: img.Index()}, snapshotWriterBroker(img) == w.self()
 	}
-	t, ok := img.Topic(k.cfg.OffsetsTopic)
-	if !ok || int(id) >= len(t.Partitions) || t.Partitions[id].Leader != k.self() {
+	t, ok := img.Topic(w.cfg.OffsetsTopic)
+	if !ok || int(id) >= len(t.Partitions) || t.Partitions[id].Leader != w.self() {
 		return writerPosition{}, false
 	}
-	r, ok := k.cfg.Replica(cluster.TopicPartition{Topic: t.ID, Partition: int32(id)})
+	r, ok := w.cfg.Replica(cluster.TopicPartition{Topic: t.ID, Partition: int32(id)})
 	if !ok {
 		return writerPosition{}, false
 	}
@@ -125,26 +125,26 @@ func (k *Writer) writerPositionOf(id Series) (writerPosition, bool) {
 	return writerPosition{int64(s.LeaderEpoch), uint64(s.HighWatermark)}, s.Leading && s.LeaderEpoch == t.Partitions[id].LeaderEpoch
 }
 
-func (k *Writer) readContent(id Series, s *seriesState) (seriesContent, error) {
+func (w *Writer) readContent(id Series, s *seriesState) (seriesContent, error) {
 	if id == SnapshotSeries {
-		snapshot := snapshotWithAllowedCredentials(k.cfg.Image(), k.cfg.Broker, s.access)
+		snapshot := snapshotWithAllowedCredentials(w.cfg.Image(), w.cfg.Broker, s.access)
 		c := contentOf(snapshot, &snapshot.CreatedMs, false)
 		c.access = snapshot.Access
-		if k.cfg.Point != nil {
-			snapshot.Metadata = k.cfg.Point() // set after the digest, so that it causes no write (B5)
+		if w.cfg.Point != nil {
+			snapshot.Metadata = w.cfg.Point() // set after the digest, so that it causes no write (B5)
 		}
 		return c, nil
 	}
-	o, err := k.readGroupOffsets(int32(id))
+	o, err := w.readGroupOffsets(int32(id))
 	return contentOf(o, &o.CreatedMs, len(o.Groups)+len(o.Queues) == 0), err
 }
 
 // saveAll saves each backup that this broker is responsible for: the metadata snapshot, group offsets, or both.
-func (k *Writer) saveAll(ctx context.Context) {
-	if !k.StoreInUse() {
-		k.mu.Lock()
-		defer k.mu.Unlock()
-		for _, s := range k.series {
+func (w *Writer) saveAll(ctx context.Context) {
+	if !w.StoreInUse() {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		for _, s := range w.series {
 			s.err = nil
 		}
 		return
@@ -152,11 +152,11 @@ func (k *Writer) saveAll(ctx context.Context) {
 	save := func(id Series) error {
 		ctx, cancel := context.WithTimeout(ctx, saveTimeout)
 		defer cancel()
-		return k.save(ctx, id, onTick)
+		return w.save(ctx, id, onTick)
 	}
 	var saves errgroup.Group
 	saves.SetLimit(concurrentSavesMax)
-	if t, ok := k.cfg.Image().Topic(k.cfg.OffsetsTopic); ok {
+	if t, ok := w.cfg.Image().Topic(w.cfg.OffsetsTopic); ok {
 		for i := range t.Partitions {
 			saves.Go(func() error { return save(Series(i)) })
 		}
@@ -167,8 +167,8 @@ func (k *Writer) saveAll(ctx context.Context) {
 
 // saveFirstSnapshot writes a metadata snapshot as soon as a new cluster uploads a segment, without waiting
 // for the periodic save. A recovery would report data loss if it found segments but no snapshot.
-func (k *Writer) saveFirstSnapshot(ctx context.Context) {
-	if k.hasUploads() {
+func (w *Writer) saveFirstSnapshot(ctx context.Context) {
+	if w.hasUploads() {
 		return
 	}
 	const pause = 250 * time.Millisecond
@@ -176,8 +176,8 @@ func (k *Writer) saveFirstSnapshot(ctx context.Context) {
 		if !chans.Sleep(ctx, pause) {
 			return
 		}
-		if k.hasUploads() && !onTick.mustAwaitRecovery(k.cfg.Image(), SnapshotSeries) {
-			k.saveAll(ctx)
+		if w.hasUploads() && !onTick.mustAwaitRecovery(w.cfg.Image(), SnapshotSeries) {
+			w.saveAll(ctx)
 			return
 		}
 	}
@@ -185,16 +185,16 @@ func (k *Writer) saveFirstSnapshot(ctx context.Context) {
 
 // saveUrgentChanges backs up newly created or reset share partitions, and the changes that MetadataChanged picks, without waiting
 // for the periodic save. If a recovery lacked those share partitions, their groups would skip records.
-func (k *Writer) saveUrgentChanges(ctx context.Context) {
+func (w *Writer) saveUrgentChanges(ctx context.Context) {
 	due, failures := map[Series]saveTrigger{}, 0
 	var pause <-chan time.Time
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case p := <-k.cfg.NewQueues:
+		case p := <-w.cfg.NewQueues:
 			due[Series(p)] = onFlush
-		case <-k.snapshotDue:
+		case <-w.snapshotDue:
 			due[SnapshotSeries] = onTick
 		case <-pause:
 			pause = nil
@@ -204,10 +204,10 @@ func (k *Writer) saveUrgentChanges(ctx context.Context) {
 		}
 		round, cancel := context.WithTimeout(ctx, saveTimeout)
 		maps.DeleteFunc(due, func(id Series, on saveTrigger) bool {
-			if !k.StoreInUse() || on.mustAwaitRecovery(k.cfg.Image(), id) { // a recovery saves what it restores
+			if !w.StoreInUse() || on.mustAwaitRecovery(w.cfg.Image(), id) { // a recovery saves what it restores
 				return true
 			}
-			err := k.save(round, id, on)
+			err := w.save(round, id, on)
 			return err == nil || errors.Is(err, errNotWriter)
 		})
 		cancel()
@@ -220,12 +220,12 @@ func (k *Writer) saveUrgentChanges(ctx context.Context) {
 }
 
 // MetadataChanged schedules a snapshot if the configs of a group or of a protected topic have changed. It does not block.
-func (k *Writer) MetadataChanged(_ *image.Image, d *image.Delta) {
+func (w *Writer) MetadataChanged(_ *image.Image, d *image.Delta) {
 	if d.From.Index() == 0 { // the first delta has the whole image
 		return
 	}
 	if len(d.Groups) > 0 || changesProtectedTopic(d) || d.From.RecoveryWindow(0) != d.To.RecoveryWindow(0) {
-		chans.Signal(k.snapshotDue)
+		chans.Signal(w.snapshotDue)
 	}
 }
 
@@ -248,9 +248,9 @@ func changesProtectedTopic(d *image.Delta) bool {
 	return false
 }
 
-func (k *Writer) hasUploads() bool {
-	for tp := range k.cfg.Catalog.Partitions() {
-		if s, _ := k.cfg.Catalog.Summary(tp); s.LiveCount > 0 {
+func (w *Writer) hasUploads() bool {
+	for tp := range w.cfg.Catalog.Partitions() {
+		if s, _ := w.cfg.Catalog.Summary(tp); s.LiveCount > 0 {
 			return true
 		}
 	}
@@ -258,34 +258,34 @@ func (k *Writer) hasUploads() bool {
 }
 
 // save backs up the metadata snapshot or one partition of group offsets. It returns nil once the stored copy is current.
-func (k *Writer) save(ctx context.Context, id Series, trigger saveTrigger) error {
-	k.mu.Lock()
-	s := k.series[id]
+func (w *Writer) save(ctx context.Context, id Series, trigger saveTrigger) error {
+	w.mu.Lock()
+	s := w.series[id]
 	if s == nil {
 		s = &seriesState{lock: make(chan struct{}, 1)}
-		k.series[id] = s
+		w.series[id] = s
 	}
-	k.mu.Unlock()
+	w.mu.Unlock()
 	select {
 	case s.lock <- struct{}{}:
 		defer func() { <-s.lock }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	began := k.cfg.Now()
-	err := k.updateBackupObject(ctx, id, s, trigger)
+	began := w.cfg.Now()
+	err := w.updateBackupObject(ctx, id, s, trigger)
 	if err != nil {
 		s.known = false // a failed put may have been carried out
 	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	switch {
 	case err == nil || errors.Is(err, errNotWriter):
 		s.err = nil
 	case s.err == nil:
 		s.err, s.failingSince = err, began
 		if !errors.Is(ctx.Err(), context.Canceled) {
-			k.cfg.Logger.Warn("metadata or group offsets did not reach the store, and are tried again", "series", id, "error", err)
+			w.cfg.Logger.Warn("metadata or group offsets did not reach the store, and are tried again", "series", id, "error", err)
 		}
 	default:
 		s.err = err
@@ -293,12 +293,12 @@ func (k *Writer) save(ctx context.Context, id Series, trigger saveTrigger) error
 	return err
 }
 
-func (k *Writer) updateBackupObject(ctx context.Context, id Series, s *seriesState, trigger saveTrigger) error {
-	at, writes := k.writerPositionOf(id)
+func (w *Writer) updateBackupObject(ctx context.Context, id Series, s *seriesState, trigger saveTrigger) error {
+	at, writes := w.writerPositionOf(id)
 	switch {
 	case !writes:
 		return errNotWriter
-	case trigger.mustAwaitRecovery(k.cfg.Image(), id):
+	case trigger.mustAwaitRecovery(w.cfg.Image(), id):
 		return errRecovering
 	case at != s.at:
 		s.known = s.known && at.term == s.at.term
@@ -308,7 +308,7 @@ func (k *Writer) updateBackupObject(ctx context.Context, id Series, s *seriesSta
 		return nil
 	}
 	s.checks++
-	c, err := k.readContent(id, s)
+	c, err := w.readContent(id, s)
 	if err != nil {
 		return err
 	}
@@ -317,32 +317,32 @@ func (k *Writer) updateBackupObject(ctx context.Context, id Series, s *seriesSta
 	if (unchanged && !trigger.forcesWrite(id)) || neverUsed {
 		return nil
 	}
-	layout, err := k.cfg.Ownership.Check(ctx)
+	layout, err := w.cfg.Ownership.Check(ctx)
 	if err != nil {
 		return err
 	}
-	return k.cfg.Ownership.WhileOwner(ctx, func(ctx context.Context) error { return k.writeIfChanged(ctx, layout, id, s, trigger) })
+	return w.cfg.Ownership.WhileOwner(ctx, func(ctx context.Context) error { return w.writeIfChanged(ctx, layout, id, s, trigger) })
 }
 
 // writeIfChanged writes a backup object unless the newest one has the same content. It lists the objects before it confirms that
 // this broker is still the writer, so a listed object cannot come from a broker that took over.
-func (k *Writer) writeIfChanged(ctx context.Context, layout manifest.Layout, id Series, s *seriesState, trigger saveTrigger) error {
-	first := ObjectName{Generation: k.cfg.Ownership.Generation(), Series: id}
+func (w *Writer) writeIfChanged(ctx context.Context, layout manifest.Layout, id Series, s *seriesState, trigger saveTrigger) error {
+	first := ObjectName{Generation: w.cfg.Ownership.Generation(), Series: id}
 	if !s.known {
-		if err := k.loadStoredBackupVersions(ctx, layout, first, s, trigger); err != nil {
+		if err := w.loadStoredBackupVersions(ctx, layout, first, s, trigger); err != nil {
 			return err
 		}
 	}
-	if err := k.confirmMayWrite(ctx); err != nil {
+	if err := w.confirmMayWrite(ctx); err != nil {
 		return err
 	}
-	at, writes := k.writerPositionOf(id)
+	at, writes := w.writerPositionOf(id)
 	if !writes || at.term != s.at.term {
 		return errNotWriter
-	} else if trigger.mustAwaitRecovery(k.cfg.Image(), id) {
+	} else if trigger.mustAwaitRecovery(w.cfg.Image(), id) {
 		return errRecovering
 	}
-	c, err := k.readContent(id, s)
+	c, err := w.readContent(id, s)
 	if err != nil {
 		return err
 	}
@@ -350,7 +350,7 @@ func (k *Writer) writeIfChanged(ctx context.Context, layout manifest.Layout, id 
 		s.known, s.sum = true, c.sum
 		return nil
 	}
-	data, err := c.encode(k.cfg.Now())
+	data, err := c.encode(w.cfg.Now())
 	if err != nil {
 		return err
 	}
@@ -360,9 +360,9 @@ func (k *Writer) writeIfChanged(ctx context.Context, layout manifest.Layout, id 
 	}
 	name := last.next(at.position)
 	if name.Epoch != last.Epoch {
-		k.cfg.Logger.Warn("the store has later metadata or group offsets than this cluster, as after a restore; that object is kept", "key", last.Key(layout))
+		w.cfg.Logger.Warn("the store has later metadata or group offsets than this cluster, as after a restore; that object is kept", "key", last.Key(layout))
 	}
-	_, err = k.cfg.Store.Put(ctx, name.Key(layout), objstore.NewBytesBody(data), objstore.PutOptions{
+	_, err = w.cfg.Store.Put(ctx, name.Key(layout), objstore.NewBytesBody(data), objstore.PutOptions{
 		IfAbsent: true, CRC32C: objstore.CRC32C(data), HasCRC: true,
 	})
 	if err != nil {
@@ -372,7 +372,7 @@ func (k *Writer) writeIfChanged(ctx context.Context, layout manifest.Layout, id 
 	s.sum = c.sum
 	s.access = c.access
 	s.names = append(slices.DeleteFunc(s.names, func(n ObjectName) bool { return n.Epoch != name.Epoch }), name)
-	k.deleteOldBackupVersions(ctx, layout, s)
+	w.deleteOldBackupVersions(ctx, layout, s)
 	return nil
 }
 
@@ -386,7 +386,7 @@ func (n ObjectName) next(position uint64) ObjectName {
 }
 
 // deleteOldBackupVersions deletes old objects. The next write tries again those that stay.
-func (k *Writer) deleteOldBackupVersions(ctx context.Context, layout manifest.Layout, s *seriesState) {
+func (w *Writer) deleteOldBackupVersions(ctx context.Context, layout manifest.Layout, s *seriesState) {
 	var keys []string
 	for _, n := range s.names[:max(0, len(s.names)-versionsKept)] {
 		keys = append(keys, n.Key(layout))
@@ -394,18 +394,18 @@ func (k *Writer) deleteOldBackupVersions(ctx context.Context, layout manifest.La
 	if len(keys) == 0 {
 		return
 	}
-	deleted := objstore.DeletedKeys(keys, k.cfg.Store.Delete(ctx, keys...))
+	deleted := objstore.DeletedKeys(keys, w.cfg.Store.Delete(ctx, keys...))
 	s.names = slices.DeleteFunc(s.names, func(n ObjectName) bool { return slices.Contains(deleted, n.Key(layout)) })
 }
 
 // loadStoredBackupVersions lists the versions of a backup object and reads the newest. A damaged version never counts as up to date.
-func (k *Writer) loadStoredBackupVersions(
+func (w *Writer) loadStoredBackupVersions(
 	ctx context.Context, layout manifest.Layout, first ObjectName, s *seriesState, trigger saveTrigger,
 ) error {
 	s.names = nil
 	s.sum = digest{}
 	s.access = nil
-	for info, err := range k.cfg.Store.List(ctx, first.SeriesPrefix(layout), "") {
+	for info, err := range w.cfg.Store.List(ctx, first.SeriesPrefix(layout), "") {
 		if err != nil {
 			return err
 		}
@@ -415,9 +415,9 @@ func (k *Writer) loadStoredBackupVersions(
 	}
 	last := s.names[max(0, len(s.names)-1):]
 	if first.Series == SnapshotSeries {
-		c, _, err := readNewestIntactObject[Snapshot](ctx, &reader{store: k.cfg.Store, layout: layout}, last)
-		if c != nil && trigger != onRecovery && k.cfg.MaySupersede != nil {
-			err = k.cfg.MaySupersede(c)
+		c, _, err := readNewestIntactObject[Snapshot](ctx, &reader{store: w.cfg.Store, layout: layout}, last)
+		if c != nil && trigger != onRecovery && w.cfg.MaySupersede != nil {
+			err = w.cfg.MaySupersede(c)
 		}
 		if c != nil {
 			c.Metadata = image.HistoryPoint{} // no part of the digest
@@ -425,7 +425,7 @@ func (k *Writer) loadStoredBackupVersions(
 		}
 		return err
 	}
-	c, _, err := readNewestIntactObject[Offsets](ctx, &reader{store: k.cfg.Store, layout: layout}, last)
+	c, _, err := readNewestIntactObject[Offsets](ctx, &reader{store: w.cfg.Store, layout: layout}, last)
 	if c != nil {
 		s.sum = contentOf(c, &c.CreatedMs, false).sum
 	}
@@ -433,11 +433,11 @@ func (k *Writer) loadStoredBackupVersions(
 }
 
 // FailingFor returns for how long this broker has failed to write metadata or group offsets, and why.
-func (k *Writer) FailingFor() (longest time.Duration, err error) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	for _, s := range k.series {
-		if age := k.cfg.Now().Sub(s.failingSince); s.err != nil && age >= longest {
+func (w *Writer) FailingFor() (longest time.Duration, err error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, s := range w.series {
+		if age := w.cfg.Now().Sub(s.failingSince); s.err != nil && age >= longest {
 			longest, err = age, s.err
 		}
 	}

@@ -85,9 +85,9 @@ func NewWriter(cfg Config) *Writer {
 }
 
 // Start launches the goroutines that seal segments and write backups. It also runs each of tasks once a second.
-func (k *Writer) Start(tasks ...func(context.Context)) {
+func (w *Writer) Start(tasks ...func(context.Context)) {
 	var ctx context.Context
-	ctx, k.cancel = context.WithCancel(context.Background())
+	ctx, w.cancel = context.WithCancel(context.Background())
 	every := func(interval time.Duration, f func(context.Context)) {
 		ticker := time.NewTicker(interval)
 		defer ticker.Stop()
@@ -100,27 +100,27 @@ func (k *Writer) Start(tasks ...func(context.Context)) {
 			}
 		}
 	}
-	k.done.Go(func() { every(sealInterval, k.sealDueSegments) })
-	k.done.Go(func() { every(saveInterval, k.saveAll) })
+	w.done.Go(func() { every(sealInterval, w.sealDueSegments) })
+	w.done.Go(func() { every(saveInterval, w.saveAll) })
 	for _, task := range tasks {
-		k.done.Go(func() { every(time.Second, task) })
+		w.done.Go(func() { every(time.Second, task) })
 	}
-	k.done.Go(func() { k.saveFirstSnapshot(ctx) })
-	k.done.Go(func() { k.saveUrgentChanges(ctx) })
+	w.done.Go(func() { w.saveFirstSnapshot(ctx) })
+	w.done.Go(func() { w.saveUrgentChanges(ctx) })
 }
 
 // Close cancels running work and waits for it.
-func (k *Writer) Close() {
-	k.cancel()
-	k.done.Wait()
+func (w *Writer) Close() {
+	w.cancel()
+	w.done.Wait()
 }
 
-func (k *Writer) self() cluster.BrokerID { return cluster.BrokerID(k.cfg.Broker.NodeID) }
+func (w *Writer) self() cluster.BrokerID { return cluster.BrokerID(w.cfg.Broker.NodeID) }
 
 // configLayers returns a topic's configs as this broker sees them.
-func (k *Writer) configLayers(img *image.Image, t *image.Topic) config.Layers {
+func (w *Writer) configLayers(img *image.Image, t *image.Topic) config.Layers {
 	return config.Layers{
-		Topic: t.Configs, Broker: img.BrokerConfig(k.self()), Cluster: img.BrokerConfig(cluster.NoBroker),
-		Static: k.cfg.Broker.Static, TieredByDefault: t.TieredByDefault,
+		Topic: t.Configs, Broker: img.BrokerConfig(w.self()), Cluster: img.BrokerConfig(cluster.NoBroker),
+		Static: w.cfg.Broker.Static, TieredByDefault: t.TieredByDefault,
 	}
 }

@@ -76,21 +76,21 @@ func newSavingEstimator(img *image.Image, bucket config.Bucket) savingEstimator 
 	return p
 }
 
-func (p savingEstimator) countZones(brokers []cluster.BrokerID) int {
+func (e savingEstimator) countZones(brokers []cluster.BrokerID) int {
 	var zones []string
 	for _, id := range brokers {
-		if rack := p.racks[id]; rack != "" && !slices.Contains(zones, rack) {
+		if rack := e.racks[id]; rack != "" && !slices.Contains(zones, rack) {
 			zones = append(zones, rack)
 		}
 	}
 	return len(zones)
 }
 
-func (p savingEstimator) trafficOf(t *image.Topic, flows []FlowBytes) (l topicTraffic) {
+func (e savingEstimator) trafficOf(t *image.Topic, flows []FlowBytes) (l topicTraffic) {
 	near := 0.0 // the share of clients outside the leader's zone that have a replica in theirs
 	for _, partition := range t.Partitions {
-		if zones := p.countZones(partition.Replicas); zones > 1 {
-			near += float64(zones-1) / float64(p.zones-1) / float64(len(t.Partitions))
+		if zones := e.countZones(partition.Replicas); zones > 1 {
+			near += float64(zones-1) / float64(e.zones-1) / float64(len(t.Partitions))
 			l.brokers = append(l.brokers, partition.Replicas...)
 		}
 	}
@@ -101,7 +101,7 @@ func (p savingEstimator) trafficOf(t *image.Topic, flows []FlowBytes) (l topicTr
 			l.produced += f.PerMonth
 		}
 		switch {
-		case f.Cause == traffic.Untuned && p.bucket.Adaptive:
+		case f.Cause == traffic.Untuned && e.bucket.Adaptive:
 			l.untuned += f.PerMonth
 		case f.Reach != traffic.CrossZone:
 		case f.Cause == traffic.Consume:
@@ -120,16 +120,16 @@ func (p savingEstimator) trafficOf(t *image.Topic, flows []FlowBytes) (l topicTr
 }
 
 // bundlesPerMonth returns how many bundles a broker writes for the given monthly bytes.
-func (p savingEstimator) bundlesPerMonth(bytes float64) float64 {
-	n := max(month.Seconds()/max(p.bucket.Linger, time.Millisecond).Seconds(), bytes/float64(p.bucket.MaxBytes))
-	if bytes == 0 || bytes/n < float64(p.bucket.MinBytes) {
+func (e savingEstimator) bundlesPerMonth(bytes float64) float64 {
+	n := max(month.Seconds()/max(e.bucket.Linger, time.Millisecond).Seconds(), bytes/float64(e.bucket.MaxBytes))
+	if bytes == 0 || bytes/n < float64(e.bucket.MinBytes) {
 		return 0
 	}
 	return n
 }
 
 // saving estimates the effect of switching all these topics at once. A broker's topics share its bundles.
-func (p savingEstimator) saving(loads ...topicTraffic) *Saving {
+func (e savingEstimator) saving(loads ...topicTraffic) *Saving {
 	added, readers := map[cluster.BrokerID]float64{}, map[cluster.BrokerID]int{}
 	for _, l := range loads {
 		for _, id := range l.brokers {
@@ -142,7 +142,7 @@ func (p savingEstimator) saving(loads ...topicTraffic) *Saving {
 		s.NoBundles = SmallBundles
 	}
 	for id, bytes := range added {
-		more := p.bundlesPerMonth(p.received[id]+bytes) - p.bundlesPerMonth(p.received[id])
+		more := e.bundlesPerMonth(e.received[id]+bytes) - e.bundlesPerMonth(e.received[id])
 		s.Store[Put] += more
 		s.Store[Get] += more * float64(readers[id])
 	}
@@ -151,7 +151,7 @@ func (p savingEstimator) saving(loads ...topicTraffic) *Saving {
 		untuned, all = untuned+l.untuned, all+l.untuned+l.produced
 		s.AvoidedBytes += l.steered
 		for _, id := range l.brokers {
-			if p.bundlesPerMonth(p.received[id]+added[id]) > 0 {
+			if e.bundlesPerMonth(e.received[id]+added[id]) > 0 {
 				s.NoBundles = ""
 				s.AvoidedBytes += (1 - bundleReferenceToBatchSizeRatio) * l.bundled / float64(len(l.brokers))
 				s.Store[Download] += l.bundled / float64(len(l.brokers))

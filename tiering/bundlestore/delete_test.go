@@ -198,24 +198,24 @@ type watched struct {
 	noList, noDelete atomic.Bool
 }
 
-func (s *watched) List(ctx context.Context, prefix, after string) iter.Seq2[objstore.Info, error] {
+func (w *watched) List(ctx context.Context, prefix, after string) iter.Seq2[objstore.Info, error] {
 	if strings.HasPrefix(prefix, "bundles/") {
-		if s.noList.Load() {
+		if w.noList.Load() {
 			return func(yield func(objstore.Info, error) bool) { yield(objstore.Info{}, objstore.ErrUnavailable) }
 		}
-		s.after.Store(after)
+		w.after.Store(after)
 		if after == "" {
-			s.whole.Add(1)
+			w.whole.Add(1)
 		}
 	}
-	return s.Store.List(ctx, prefix, after)
+	return w.Store.List(ctx, prefix, after)
 }
 
-func (s *watched) Delete(ctx context.Context, keys ...string) error {
-	if s.noDelete.Load() && len(keys) > 0 && strings.HasPrefix(keys[0], "bundles/") {
+func (w *watched) Delete(ctx context.Context, keys ...string) error {
+	if w.noDelete.Load() && len(keys) > 0 && strings.HasPrefix(keys[0], "bundles/") {
 		return objstore.ErrUnavailable
 	}
-	return s.Store.Delete(ctx, keys...)
+	return w.Store.Delete(ctx, keys...)
 }
 
 func TestListingsSkipEmptiedMinutes(t *testing.T) {
@@ -355,13 +355,13 @@ type holding struct {
 	key string
 }
 
-func (s holding) Delete(ctx context.Context, keys ...string) error {
+func (h holding) Delete(ctx context.Context, keys ...string) error {
 	var outcome objstore.DeleteError
 	for _, key := range keys {
-		if key == s.key {
+		if key == h.key {
 			outcome.Record(&objstore.Error{Key: key, Class: objstore.ErrAccess}, key)
 		} else {
-			outcome.Record(s.Store.Delete(ctx, key), key)
+			outcome.Record(h.Store.Delete(ctx, key), key)
 		}
 	}
 	return outcome.OrNil()

@@ -32,11 +32,11 @@ const (
 	minMergeObjects, minMergeGrowth = 4, 3
 )
 
-func (s *planner) objectsToIndex() []liveObject {
-	rest := s.objects[s.objectIndexAt(s.position):]
-	most := min(len(rest), max(indexStepObjects, len(s.objects)/indexStepDivisor+1))
+func (p *planner) objectsToIndex() []liveObject {
+	rest := p.objects[p.objectIndexAt(p.position):]
+	most := min(len(rest), max(indexStepObjects, len(p.objects)/indexStepDivisor+1))
 	n, bytes := 0, int64(0)
-	for ; s.indexRoom && n < most && bytes < indexStepBytes && s.mayIndexOrRewrite(&rest[n]); n++ {
+	for ; p.indexRoom && n < most && bytes < indexStepBytes && p.mayIndexOrRewrite(&rest[n]); n++ {
 		bytes += rest[n].bytes()
 	}
 	return rest[:n]
@@ -45,16 +45,16 @@ func (s *planner) objectsToIndex() []liveObject {
 // fullyCompactedOffsetToRecord returns the offset up to which the partition is fully compacted (the clean point), if
 // recording it in the catalog would advance the clean point or the offset below which tombstones may be
 // removed. It skips a clean point that frees no tombstone or marker, since that would delay the next one.
-func (s *planner) fullyCompactedOffsetToRecord() (cluster.Offset, bool) {
-	at, waiting := s.nextTombstonePurgeTime()
-	if waiting && at.After(s.now) || s.tombstonePurgeDelay() == config.Forever {
+func (p *planner) fullyCompactedOffsetToRecord() (cluster.Offset, bool) {
+	at, waiting := p.nextTombstonePurgeTime()
+	if waiting && at.After(p.now) || p.tombstonePurgeDelay() == config.Forever {
 		return 0, false
 	}
-	recorded, point := s.summary.CleanPoint, s.fullyCompactedOffset()
+	recorded, point := p.summary.CleanPoint, p.fullyCompactedOffset()
 	frees := func(o liveObject) bool {
 		return o.End > recorded && o.End <= point && o.counts.Tombstones+o.counts.Markers > 0
 	}
-	if slices.ContainsFunc(s.objects, frees) {
+	if slices.ContainsFunc(p.objects, frees) {
 		return point, true
 	}
 	return recorded, waiting
@@ -78,19 +78,19 @@ func (r rewriteReason) String() string {
 }
 
 // rewriteReasons returns, for each indexed object, why it needs a rewrite (or noReason), without considering merges.
-func (s *planner) rewriteReasons() []rewriteReason {
-	objects := s.indexedObjects()
+func (p *planner) rewriteReasons() []rewriteReason {
+	objects := p.indexedObjects()
 	reasons := make([]rewriteReason, len(objects))
-	cleanTo := s.fullCompactionTargetOffset()
+	cleanTo := p.fullCompactionTargetOffset()
 	for i := range objects {
 		o := &objects[i]
-		at, erase := s.forcedRewriteTime(o)
+		at, erase := p.forcedRewriteTime(o)
 		from, superseded := o.minSupersedingOffset()
 		switch {
-		case !s.mayIndexOrRewrite(o):
-		case erase && !at.After(s.now):
+		case !p.mayIndexOrRewrite(o):
+		case erase && !at.After(p.now):
 			reasons[i] = toErase
-		case s.worthRewriting(s.deadBytes(o), o.bytes()):
+		case p.worthRewriting(p.deadBytes(o), o.bytes()):
 			reasons[i] = toSaveSpace
 		case superseded && from < cleanTo:
 			reasons[i] = toFreeTombstones
@@ -101,35 +101,35 @@ func (s *planner) rewriteReasons() []rewriteReason {
 
 // fullCompactionTargetOffset returns the highest offset up to which full compaction is worth its cost, or 0. The cost is rewriting the
 // objects that still hold superseded values, and later those that consist mostly of tombstones and markers.
-func (s *planner) fullCompactionTargetOffset() (to cluster.Offset) {
-	if s.tombstonePurgeDelay() == config.Forever {
+func (p *planner) fullCompactionTargetOffset() (to cluster.Offset) {
+	if p.tombstonePurgeDelay() == config.Forever {
 		return 0
 	}
 	type blocker struct {
 		from        cluster.Offset
 		dead, bytes int64
 	}
-	objects := s.indexedObjects()
+	objects := p.indexedObjects()
 	var blockers []blocker
 	for i := range objects {
 		if from, ok := objects[i].minSupersedingOffset(); ok {
-			blockers = append(blockers, blocker{from, s.deadBytes(&objects[i]), objects[i].bytes()})
+			blockers = append(blockers, blocker{from, p.deadBytes(&objects[i]), objects[i].bytes()})
 		}
 	}
 	slices.SortFunc(blockers, func(a, b blocker) int { return cmp.Compare(a.from, b.from) })
 	var removed, rewritten int64
-	for i := s.objectIndexAt(s.fullyCompactedOffset()); i < len(objects); i++ {
+	for i := p.objectIndexAt(p.fullyCompactedOffset()); i < len(objects); i++ {
 		o := &objects[i]
-		dead := s.removableBytes(o, false)
-		waiting := s.removableBytes(o, true) - dead
-		if !s.worthRewriting(waiting, o.bytes()-dead) {
+		dead := p.removableBytes(o, false)
+		waiting := p.removableBytes(o, true) - dead
+		if !p.worthRewriting(waiting, o.bytes()-dead) {
 			continue
 		}
 		removed, rewritten = removed+waiting, rewritten+o.bytes()-dead
 		for ; len(blockers) > 0 && blockers[0].from < o.End; blockers = blockers[1:] {
 			removed, rewritten = removed+blockers[0].dead, rewritten+blockers[0].bytes
 		}
-		if s.worthRewriting(removed, rewritten) {
+		if p.worthRewriting(removed, rewritten) {
 			to = o.End
 		}
 	}
@@ -143,12 +143,12 @@ type rewriteJob struct {
 }
 
 // smallestRewriteOutputBytes returns the least disk space that lets one of the due rewrites run.
-func (s *planner) smallestRewriteOutputBytes() int64 {
+func (p *planner) smallestRewriteOutputBytes() int64 {
 	least := int64(math.MaxInt64)
-	for i, r := range s.rewriteReasons() {
-		o := &s.objects[i]
+	for i, r := range p.rewriteReasons() {
+		o := &p.objects[i]
 		if r != noReason {
-			least = min(least, o.bytes()-s.deadBytes(o))
+			least = min(least, o.bytes()-p.deadBytes(o))
 		}
 	}
 	return least
@@ -156,27 +156,27 @@ func (s *planner) smallestRewriteOutputBytes() int64 {
 
 // pendingRewriteJobs returns the rewrites to run now, most urgent first. No two jobs share an object. noRoom is true if some
 // objects need a rewrite but none of their outputs would fit on the disk.
-func (s *planner) pendingRewriteJobs() (jobs []rewriteJob, noRoom bool) {
+func (p *planner) pendingRewriteJobs() (jobs []rewriteJob, noRoom bool) {
 	type seed struct {
 		at   int
 		rank float64
 	}
-	reasons := s.rewriteReasons()
+	reasons := p.rewriteReasons()
 	var inOrder []seed
 	for i, r := range reasons {
-		o := &s.objects[i]
+		o := &p.objects[i]
 		switch {
 		case r == noReason:
-		case o.bytes()-s.deadBytes(o) > s.outputRoom:
+		case o.bytes()-p.deadBytes(o) > p.outputRoom:
 			noRoom = true
 		case r == toErase:
-			at, _ := s.forcedRewriteTime(o)
+			at, _ := p.forcedRewriteTime(o)
 			inOrder = append(inOrder, seed{i, -float64(at.UnixMilli())})
 		default:
-			inOrder = append(inOrder, seed{i, float64(s.deadBytes(o)) / float64(o.bytes())})
+			inOrder = append(inOrder, seed{i, float64(p.deadBytes(o)) / float64(o.bytes())})
 		}
 	}
-	m := merger{planner: s, clean: s.fullyCompactedOffset(), taken: make([]bool, len(s.objects))}
+	m := merger{planner: p, clean: p.fullyCompactedOffset(), taken: make([]bool, len(p.objects))}
 	if len(inOrder) == 0 {
 		return m.smallObjectMerges(), noRoom
 	}
@@ -190,7 +190,7 @@ func (s *planner) pendingRewriteJobs() (jobs []rewriteJob, noRoom bool) {
 	})
 	for _, urgent := range byUrgency {
 		for ; len(inOrder) > 0 && inOrder[0].at < urgent.at; inOrder = inOrder[1:] { // earlier objects above the floor go first (X7)
-			if i := inOrder[0].at; s.objects[i].End > s.summary.Floor {
+			if i := inOrder[0].at; p.objects[i].End > p.summary.Floor {
 				plan(i)
 			}
 		}

@@ -45,50 +45,50 @@ func (o *liveObject) minSupersedingOffset() (cluster.Offset, bool) {
 }
 
 // objectIndexAt returns the index of the first object that ends above an offset.
-func (s *planner) objectIndexAt(o cluster.Offset) int {
-	return sort.Search(len(s.objects), func(i int) bool { return s.objects[i].End > o })
+func (p *planner) objectIndexAt(o cluster.Offset) int {
+	return sort.Search(len(p.objects), func(i int) bool { return p.objects[i].End > o })
 }
 
 // importMayReplaceObjects reports whether a future leader might need, and still be allowed, to replace the remote
 // objects by an import, because its local log lacks tombstones below the given offset (X8).
-func (s *planner) importMayReplaceObjects(tombstonesRemovedBelow cluster.Offset) bool {
-	return s.summary.Floor <= s.summary.LogStart && s.summary.RemoteEnd < tombstonesRemovedBelow
+func (p *planner) importMayReplaceObjects(tombstonesRemovedBelow cluster.Offset) bool {
+	return p.summary.Floor <= p.summary.LogStart && p.summary.RemoteEnd < tombstonesRemovedBelow
 }
 
 // indexedObjects returns the objects that are completely in the key index.
-func (s *planner) indexedObjects() []liveObject { return s.objects[:s.objectIndexAt(s.position)] }
+func (p *planner) indexedObjects() []liveObject { return p.objects[:p.objectIndexAt(p.position)] }
 
 // fullyCompactedOffset returns an object boundary such that all values superseded by records below it have been
 // removed from the store. It is never below the clean point recorded in the catalog.
-func (s *planner) fullyCompactedOffset() cluster.Offset {
-	point := s.position
-	for i := range s.objects {
-		if from, ok := s.objects[i].minSupersedingOffset(); ok {
+func (p *planner) fullyCompactedOffset() cluster.Offset {
+	point := p.position
+	for i := range p.objects {
+		if from, ok := p.objects[i].minSupersedingOffset(); ok {
 			point = min(point, from)
 		}
 	}
-	if i := s.objectIndexAt(point); i < len(s.objects) {
-		point = s.objects[i].Base
+	if i := p.objectIndexAt(point); i < len(p.objects) {
+		point = p.objects[i].Base
 	}
-	return max(point, s.summary.CleanPoint)
+	return max(point, p.summary.CleanPoint)
 }
 
 // tombstonePurgeOffset is the offset below which tombstones and markers may be removed.
-func (s *planner) tombstonePurgeOffset() cluster.Offset {
+func (p *planner) tombstonePurgeOffset() cluster.Offset {
 	if planted.On(planted.PurgeTombstoneEarly) {
-		return s.position
+		return p.position
 	}
-	return s.summary.PurgePoint
+	return p.summary.PurgePoint
 }
 
 // tombstonePurgeDelay returns how long after a clean point is recorded the tombstones below it may be removed.
-func (s *planner) tombstonePurgeDelay() time.Duration {
-	return s.settings.DeleteRetention + min(s.deleteDelay, config.Forever-s.settings.DeleteRetention)
+func (p *planner) tombstonePurgeDelay() time.Duration {
+	return p.settings.DeleteRetention + min(p.deleteDelay, config.Forever-p.settings.DeleteRetention)
 }
 
 // nextTombstonePurgeTime returns when the tombstones below the recorded clean point become removable, or false if they already are.
-func (s *planner) nextTombstonePurgeTime() (time.Time, bool) {
-	return time.UnixMilli(s.summary.CleanPointMs).Add(s.tombstonePurgeDelay()), s.summary.CleanPoint > s.summary.PurgePoint
+func (p *planner) nextTombstonePurgeTime() (time.Time, bool) {
+	return time.UnixMilli(p.summary.CleanPointMs).Add(p.tombstonePurgeDelay()), p.summary.CleanPoint > p.summary.PurgePoint
 }
 
 // txnMarkerBatchBytes is the size of a transaction marker's batch.
@@ -102,77 +102,77 @@ func removableMarkers(c keyindex.Segment) int64 {
 
 // removableBytes estimates how many bytes a rewrite would remove from an object. If purgeTombstones is set, the
 // estimate includes tombstones and transaction markers.
-func (s *planner) removableBytes(o *liveObject, purgeTombstones bool) int64 {
+func (p *planner) removableBytes(o *liveObject, purgeTombstones bool) int64 {
 	c := o.counts
 	dead, markers := float64(c.DeadBytes), int64(0)
 	if purgeTombstones {
 		dead, markers = dead+float64(c.Object.TombstoneBytes), removableMarkers(c)
 	}
 	first := c.Object.First
-	if s.straddlesLogStart(o) {
-		dead += (float64(c.RecordBytes) - dead) * float64(s.summary.LogStart-first) / float64(o.End-first)
+	if p.straddlesLogStart(o) {
+		dead += (float64(c.RecordBytes) - dead) * float64(p.summary.LogStart-first) / float64(o.End-first)
 	}
 	data := max(o.bytes()-c.Markers*txnMarkerBatchBytes, 1)
 	return min(o.bytes(), int64(math.Ceil(float64(data)*dead/float64(max(c.RecordBytes, 1))))+markers*txnMarkerBatchBytes)
 }
 
 // straddlesLogStart reports whether an object has records below the log start.
-func (s *planner) straddlesLogStart(o *liveObject) bool {
-	return o.counts.Records > 0 && o.counts.Object.First < s.summary.LogStart
+func (p *planner) straddlesLogStart(o *liveObject) bool {
+	return o.counts.Records > 0 && o.counts.Object.First < p.summary.LogStart
 }
 
 // deadBytes estimates how many bytes a rewrite would remove from an object now.
-func (s *planner) deadBytes(o *liveObject) int64 {
-	return s.removableBytes(o, o.End <= s.tombstonePurgeOffset())
+func (p *planner) deadBytes(o *liveObject) int64 {
+	return p.removableBytes(o, o.End <= p.tombstonePurgeOffset())
 }
 
 // minDeadRatio is the share of dead bytes at which a rewrite is worth its cost. At the
 // default ratio it is a third: at most two bytes are uploaded for each one removed.
-func (s *planner) minDeadRatio() float64 { return s.settings.MinCleanableDirtyRatio * 2 / 3 }
+func (p *planner) minDeadRatio() float64 { return p.settings.MinCleanableDirtyRatio * 2 / 3 }
 
-func (s *planner) worthRewriting(removedBytes, totalBytes int64) bool {
-	return removedBytes > 0 && float64(removedBytes) >= s.minDeadRatio()*float64(totalBytes)
+func (p *planner) worthRewriting(removedBytes, totalBytes int64) bool {
+	return removedBytes > 0 && float64(removedBytes) >= p.minDeadRatio()*float64(totalBytes)
 }
 
-func (s *planner) hasMaxCompactionLag() bool { return s.settings.MaxCompactionLag < config.Forever }
+func (p *planner) hasMaxCompactionLag() bool { return p.settings.MaxCompactionLag < config.Forever }
 
 // minCompactionLagEndsAt is when an object is past min.compaction.lag.ms. Without that setting
 // it is the zero time, so that a controller's clock that runs ahead delays nothing.
-func (s *planner) minCompactionLagEndsAt(o *liveObject) time.Time {
-	if s.settings.MinCompactionLag <= 0 {
+func (p *planner) minCompactionLagEndsAt(o *liveObject) time.Time {
+	if p.settings.MinCompactionLag <= 0 {
 		return time.Time{}
 	}
-	return o.uploadedAt().Add(s.settings.MinCompactionLag)
+	return o.uploadedAt().Add(p.settings.MinCompactionLag)
 }
 
 // mayIndexOrRewrite reports whether an object may be indexed or rewritten now.
-func (s *planner) mayIndexOrRewrite(o *liveObject) bool {
-	return !s.minCompactionLagEndsAt(o).After(s.now) && !o.retryAt.After(s.now)
+func (p *planner) mayIndexOrRewrite(o *liveObject) bool {
+	return !p.minCompactionLagEndsAt(o).After(p.now) && !o.retryAt.After(p.now)
 }
 
 // supersededAt returns the upload time of the first record that supersedes a value in o.
-func (s *planner) supersededAt(o *liveObject) (time.Time, bool) {
+func (p *planner) supersededAt(o *liveObject) (time.Time, bool) {
 	from, ok := o.minSupersedingOffset()
 	if !ok {
 		return time.Time{}, false
 	}
-	return s.objects[min(s.objectIndexAt(from), len(s.objects)-1)].uploadedAt(), true
+	return p.objects[min(p.objectIndexAt(from), len(p.objects)-1)].uploadedAt(), true
 }
 
 // forcedRewriteTime returns when an object must be rewritten to meet max.compaction.lag.ms, however few of its records are superseded. A
 // quarter of the lag is allowed for sealing the segment, a quarter for this wait, and half for the rewrite.
-func (s *planner) forcedRewriteTime(o *liveObject) (time.Time, bool) {
-	if !s.hasMaxCompactionLag() {
+func (p *planner) forcedRewriteTime(o *liveObject) (time.Time, bool) {
+	if !p.hasMaxCompactionLag() {
 		return time.Time{}, false
 	}
-	if o.counts.Tombstones > 0 && o.End <= s.tombstonePurgeOffset() {
+	if o.counts.Tombstones > 0 && o.End <= p.tombstonePurgeOffset() {
 		return time.Time{}, true
 	}
-	since, superseded := s.supersededAt(o)
+	since, superseded := p.supersededAt(o)
 	if !superseded {
 		since = o.uploadedAt()
 	}
-	return since.Add(s.settings.MaxCompactionLag / 4), o.counts.DeadRecords > 0 || s.straddlesLogStart(o)
+	return since.Add(p.settings.MaxCompactionLag / 4), o.counts.DeadRecords > 0 || p.straddlesLogStart(o)
 }
 
 // erasureDeadline returns the time by which values superseded by a record must be removed to meet max.compaction.lag.ms. sealed

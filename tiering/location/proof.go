@@ -51,7 +51,7 @@ type storeComparison struct {
 	doubt doubt // about a verdict that the stores differ
 }
 
-func (v storeComparison) different() bool { return errors.Is(v.err, ErrDifferentStores) }
+func (s storeComparison) different() bool { return errors.Is(s.err, ErrDifferentStores) }
 
 func (c *Checker) sharingTestObjectKey(token cluster.UUID) string {
 	return OwnerPrefix(c.cfg.Store.Location()) + "proof-" + token.String()

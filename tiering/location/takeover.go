@@ -28,8 +28,8 @@ type foreignClaim struct {
 }
 
 // longestRenewalInterval returns the longest time between renewals, or 0 if all claims are released.
-func (all Claims) longestRenewalInterval() (longest time.Duration) {
-	for _, c := range all {
+func (cl Claims) longestRenewalInterval() (longest time.Duration) {
+	for _, c := range cl {
 		if !c.Released {
 			longest = max(longest, cmp.Or(time.Duration(c.IntervalMs)*time.Millisecond, LeaseIntervalMax))
 		}
@@ -38,8 +38,8 @@ func (all Claims) longestRenewalInterval() (longest time.Duration) {
 }
 
 // TakeoverWait is how long the claims must stay unchanged before a takeover.
-func (all Claims) TakeoverWait() time.Duration {
-	return takeoverWaitIntervals * all.longestRenewalInterval()
+func (cl Claims) TakeoverWait() time.Duration {
+	return takeoverWaitIntervals * cl.longestRenewalInterval()
 }
 
 // ForeignClaims reads the claims of other clusters.

@@ -43,34 +43,34 @@ func (g *Guard) adaptConcurrency(verb Verb, bytes int64, took time.Duration, err
 	}
 }
 
-func (w *adaptiveLimit) adjust(delta int) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.limit = min(max(w.limit+delta, uploadConcurrencyMin), cap(w.slots))
-	for ; w.held > cap(w.slots)-w.limit; w.held-- {
-		<-w.slots
+func (a *adaptiveLimit) adjust(delta int) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.limit = min(max(a.limit+delta, uploadConcurrencyMin), cap(a.slots))
+	for ; a.held > cap(a.slots)-a.limit; a.held-- {
+		<-a.slots
 	}
 }
 
 // retainsSlot reports whether a finished request's slot stays occupied, to lower the
 // concurrency. It is false for a nil receiver.
-func (w *adaptiveLimit) retainsSlot() bool {
-	if w == nil {
+func (a *adaptiveLimit) retainsSlot() bool {
+	if a == nil {
 		return false
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.held >= cap(w.slots)-w.limit {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.held >= cap(a.slots)-a.limit {
 		return false
 	}
-	w.held++
+	a.held++
 	return true
 }
 
 // partsPerUpload is how many parts one upload may have in flight. It is half of the
 // limit, so that an upload that hangs leaves room for others.
-func (w *adaptiveLimit) partsPerUpload() int {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return max(w.limit, uploadConcurrencyMin) / 2
+func (a *adaptiveLimit) partsPerUpload() int {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return max(a.limit, uploadConcurrencyMin) / 2
 }

@@ -17,22 +17,22 @@ type hedger struct {
 	rule hedgeRule
 }
 
-func (r *hedger) recordSent() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.rule.recordSent()
+func (h *hedger) recordSent() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.rule.recordSent()
 }
 
-func (r *hedger) recordResponse(latency time.Duration, err error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.rule.recordResponse(latency, err)
+func (h *hedger) recordResponse(latency time.Duration, err error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.rule.recordResponse(latency, err)
 }
 
-func (r *hedger) tryHedge(waited time.Duration) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.rule.tryHedge(waited)
+func (h *hedger) tryHedge(waited time.Duration) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.rule.tryHedge(waited)
 }
 
 // getResponse is the outcome of a GET whose body is still unread. The attempt has not ended yet.

@@ -111,15 +111,15 @@ type multipartUpload struct {
 	upload Upload
 }
 
-func (p *multipartUpload) put(ctx context.Context, key string, body Body, o PutOptions) (Info, error) {
-	err := p.run(ctx, VerbBegin, key, 0, func(ctx context.Context, _ bodyWrapper) (err error) {
-		p.upload, err = p.up.BeginUpload(ctx, key, body.Size(), o)
+func (m *multipartUpload) put(ctx context.Context, key string, body Body, o PutOptions) (Info, error) {
+	err := m.run(ctx, VerbBegin, key, 0, func(ctx context.Context, _ bodyWrapper) (err error) {
+		m.upload, err = m.up.BeginUpload(ctx, key, body.Size(), o)
 		return err
 	})
 	if err != nil {
 		return Info{}, err
 	}
-	parts, crc, err := p.sendParts(ctx, body)
+	parts, crc, err := m.sendParts(ctx, body)
 	if err == nil && o.HasCRC && o.CRC32C != crc {
 		err = &Error{
 			Op: VerbPut, Key: key, Class: ErrChecksum,
@@ -127,10 +127,10 @@ func (p *multipartUpload) put(ctx context.Context, key string, body Body, o PutO
 		}
 	}
 	if err != nil {
-		return Info{}, p.abort(ctx, err)
+		return Info{}, m.abort(ctx, err)
 	}
 	o.CRC32C, o.HasCRC = crc, true
-	if err := p.complete(ctx, parts, o); err != nil {
+	if err := m.complete(ctx, parts, o); err != nil {
 		return Info{}, err
 	}
 	return Info{Key: key, Bytes: body.Size(), CRC32C: crc, HasCRC: true}, nil
@@ -138,16 +138,16 @@ func (p *multipartUpload) put(ctx context.Context, key string, body Body, o PutO
 
 // complete completes the multipart upload. On failure, it aborts the upload only if the store definitely rejected every attempt
 // and the object was not created, because on some stores an abort deletes a completed object (O7).
-func (p *multipartUpload) complete(ctx context.Context, parts []Part, o PutOptions) error {
-	u := p.upload
+func (m *multipartUpload) complete(ctx context.Context, parts []Part, o PutOptions) error {
+	u := m.upload
 	unknown := false // true once an attempt's outcome is unknown: it may have succeeded, or may still
-	err := p.run(ctx, VerbComplete, u.Key, 0, func(ctx context.Context, _ bodyWrapper) error {
+	err := m.run(ctx, VerbComplete, u.Key, 0, func(ctx context.Context, _ bodyWrapper) error {
 		if unknown {
-			if same, _ := ObjectMatches(ctx, p.store, u.Key, u.Bytes, o.CRC32C); same {
+			if same, _ := ObjectMatches(ctx, m.store, u.Key, u.Bytes, o.CRC32C); same {
 				return nil
 			}
 		}
-		_, err := p.up.CompleteUpload(ctx, u, parts, o)
+		_, err := m.up.CompleteUpload(ctx, u, parts, o)
 		refused := errors.Is(err, ErrExists) || errors.Is(err, ErrAccess) || errors.Is(err, ErrInvalid)
 		unknown = unknown || !refused
 		return err
@@ -156,22 +156,22 @@ func (p *multipartUpload) complete(ctx context.Context, parts []Part, o PutOptio
 		return nil
 	}
 	// Check for the object even after a refusal: a proxy may have repeated a request that had already succeeded.
-	same, lookErr := ObjectMatches(ctx, p.store, u.Key, u.Bytes, o.CRC32C)
+	same, lookErr := ObjectMatches(ctx, m.store, u.Key, u.Bytes, o.CRC32C)
 	switch {
 	case same && unknown:
 		return nil
 	case same, unknown, lookErr != nil && !errors.Is(lookErr, ErrNotFound):
 		return fmt.Errorf("%w; %w", err, ErrUploadNotAborted)
 	}
-	return p.abort(ctx, err)
+	return m.abort(ctx, err)
 }
 
 // abort removes the parts of an upload that failed with cause, and returns cause.
-func (p *multipartUpload) abort(callerCtx context.Context, cause error) error {
+func (m *multipartUpload) abort(callerCtx context.Context, cause error) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(callerCtx), abortTimeout)
 	defer cancel()
 	defer context.AfterFunc(callerCtx, func() { time.AfterFunc(abortGrace, cancel) })()
-	if err := abortUpload(ctx, p.up, p.run, p.upload); err != nil {
+	if err := abortUpload(ctx, m.up, m.run, m.upload); err != nil {
 		return fmt.Errorf("%w; %w: %w", cause, ErrUploadNotAborted, err)
 	}
 	return cause
@@ -186,8 +186,8 @@ func abortUpload(ctx context.Context, up PartUploader, run uploadRequestRunner, 
 }
 
 // sendParts uploads all parts and returns them with the checksum of the whole.
-func (p *multipartUpload) sendParts(ctx context.Context, body Body) ([]Part, uint32, error) {
-	up, u := p.up, p.upload
+func (m *multipartUpload) sendParts(ctx context.Context, body Body) ([]Part, uint32, error) {
+	up, u := m.up, m.upload
 	size, partBytes := body.Size(), up.PartBytes()
 	count := int((size + partBytes - 1) / partBytes)
 	parts := make([]Part, count)
@@ -195,7 +195,7 @@ func (p *multipartUpload) sendParts(ctx context.Context, body Body) ([]Part, uin
 	g, gctx := errgroup.WithContext(ctx)
 	ended, running := make(chan struct{}, count), 0
 	for i := range count {
-		for ; running >= p.atOnce(); running-- {
+		for ; running >= m.atOnce(); running-- {
 			<-ended
 		}
 		if gctx.Err() != nil {
@@ -210,7 +210,7 @@ func (p *multipartUpload) sendParts(ctx context.Context, body Body) ([]Part, uin
 			if err != nil {
 				return &Error{Op: VerbPart, Key: u.Key, Class: ErrInvalid, Cause: err, Remedy: "the local file could not be read"}
 			}
-			err = p.run(gctx, VerbPart, u.Key, n, func(ctx context.Context, wrap bodyWrapper) (err error) {
+			err = m.run(gctx, VerbPart, u.Key, n, func(ctx context.Context, wrap bodyWrapper) (err error) {
 				parts[i], err = up.PutPart(ctx, u, i+1, wrap(newPartBody(body, off, n)), crc)
 				return err
 			})

@@ -55,11 +55,11 @@ func (c *viewChoice) condense(sizes manifest.Sizes) *plannedChoice {
 }
 
 // describeView enters a view in the plan.
-func (out *PlanPartition) describeView(v *View, t segmentTotals) {
-	out.Start, out.End = v.Start, v.End
-	out.Objects, out.Bytes = t.objects, t.bytes
-	out.View.ManifestMs = v.Manifest.CreatedMs
-	out.View.NewestMs = t.newestMs
+func (p *PlanPartition) describeView(v *View, t segmentTotals) {
+	p.Start, p.End = v.Start, v.End
+	p.Objects, p.Bytes = t.objects, t.bytes
+	p.View.ManifestMs = v.Manifest.CreatedMs
+	p.View.NewestMs = t.newestMs
 }
 
 // attachPartition puts a partition's view into the catalog, and updates out to what was attached.

@@ -85,12 +85,12 @@ func (s *Service) scanSource(ctx context.Context, j *job, owner location.Owner) 
 	return v, nil
 }
 
-func (v *sourceScan) chooseViews(ctx context.Context, w manifest.Writer, r Request) error {
-	prefixes, err := v.searchPrefixes(ctx, w, r, v.latestSnapshot())
+func (s *sourceScan) chooseViews(ctx context.Context, w manifest.Writer, r Request) error {
+	prefixes, err := s.searchPrefixes(ctx, w, r, s.latestSnapshot())
 	if err != nil {
 		return err
 	}
-	known := v.knownTopics(v.latestSnapshot())
+	known := s.knownTopics(s.latestSnapshot())
 	var mu sync.Mutex
 	read := func(ctx context.Context, p *loadedPartition) error {
 		name := known[p.tp.Topic].name
@@ -108,11 +108,11 @@ func (v *sourceScan) chooseViews(ctx context.Context, w manifest.Writer, r Reque
 				p.manifest = c.view.Manifest
 			}
 		}
-		v.add(p.condense())
+		s.add(p.condense())
 		planned := c.condense(p.sizes)
 		mu.Lock()
 		defer mu.Unlock()
-		v.choices[p.tp] = planned
+		s.choices[p.tp] = planned
 		return nil
 	}
 	return newPartitionWalk(w, read).run(ctx, prefixes)
@@ -129,8 +129,8 @@ func (r Request) chooseStart(
 }
 
 // latestSnapshot returns the snapshot of the store's latest owner that has one, or nil.
-func (v *storeScan) latestSnapshot() *backup.Snapshot {
-	for _, b := range v.backups {
+func (s *storeScan) latestSnapshot() *backup.Snapshot {
+	for _, b := range s.backups {
 		if b.Snapshot != nil {
 			return b.Snapshot
 		}

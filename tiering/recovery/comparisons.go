@@ -36,18 +36,18 @@ type storeComparisons map[cluster.TopicPartition]storeComparison
 
 // record saves a comparison result, and reports whether it newly shows that the store is ahead of the partition's
 // metadata. A failed comparison keeps the previous value of ahead.
-func (v storeComparisons) record(tp cluster.TopicPartition, c storeComparison) (storeNewlyAhead bool) {
-	before := v[tp]
+func (s storeComparisons) record(tp cluster.TopicPartition, c storeComparison) (storeNewlyAhead bool) {
+	before := s[tp]
 	if c.err != nil {
 		c.ahead = before.ahead
 	}
-	v[tp] = c
+	s[tp] = c
 	return c.ahead && !before.ahead
 }
 
 // writeBlockReason returns why a partition must not change, or nil.
-func (v storeComparisons) writeBlockReason(tp cluster.TopicPartition) error {
-	switch c, compared := v[tp]; {
+func (s storeComparisons) writeBlockReason(tp cluster.TopicPartition) error {
+	switch c, compared := s[tp]; {
 	case !compared:
 		return ErrNotComparedWithStore
 	case c.ahead:
@@ -60,8 +60,8 @@ func (v storeComparisons) writeBlockReason(tp cluster.TopicPartition) error {
 
 // due reports whether a partition should be compared with the store now. A new leader epoch triggers a
 // comparison, since `tier recover` raises it. A partition that has matched once is not compared again.
-func (v storeComparisons) due(tp cluster.TopicPartition, epoch cluster.LeaderEpoch, now time.Time) bool {
-	switch c, compared := v[tp]; {
+func (s storeComparisons) due(tp cluster.TopicPartition, epoch cluster.LeaderEpoch, now time.Time) bool {
+	switch c, compared := s[tp]; {
 	case !compared:
 		return true
 	case c.err != nil:

@@ -111,8 +111,8 @@ type retentionLimits struct {
 
 var keepEverything = retentionLimits{age: config.Forever, bytes: config.Unlimited, uncompacted: config.Forever, remote: true}
 
-func (k retentionLimits) lessThan(other retentionLimits) bool {
-	return k.age < other.age || k.bytes < other.bytes || k.uncompacted < other.uncompacted
+func (r retentionLimits) lessThan(other retentionLimits) bool {
+	return r.age < other.age || r.bytes < other.bytes || r.uncompacted < other.uncompacted
 }
 
 func retentionLimitsOf(c config.Topic) retentionLimits {

@@ -18,9 +18,9 @@ type earlierBackup struct {
 
 type exclusionSet map[image.RecoveryExclusion]bool
 
-func (m exclusionSet) with(more []image.RecoveryExclusion) exclusionSet {
-	all := make(exclusionSet, len(m)+len(more))
-	for mark := range m {
+func (e exclusionSet) with(more []image.RecoveryExclusion) exclusionSet {
+	all := make(exclusionSet, len(e)+len(more))
+	for mark := range e {
 		all[mark] = true
 	}
 	for _, mark := range more {

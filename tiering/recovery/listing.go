@@ -126,14 +126,14 @@ func newPartitionWalk(w manifest.Writer, read func(context.Context, *loadedParti
 }
 
 // run reads all partitions under the prefixes, which must not overlap.
-func (k *partitionWalk) run(ctx context.Context, prefixes []string) error {
+func (w *partitionWalk) run(ctx context.Context, prefixes []string) error {
 	reads, ctx := errgroup.WithContext(ctx)
 	reads.Go(func() error {
 		lists, listCtx := errgroup.WithContext(ctx)
 		lists.SetLimit(concurrentPartitionsMax)
-		startRead := func(l *partitionListing) error { return k.startRead(ctx, reads, l) }
+		startRead := func(l *partitionListing) error { return w.startRead(ctx, reads, l) }
 		for _, prefix := range prefixes {
-			lists.Go(func() error { return k.list(listCtx, prefix, startRead) })
+			lists.Go(func() error { return w.list(listCtx, prefix, startRead) })
 		}
 		return lists.Wait()
 	})
@@ -141,14 +141,14 @@ func (k *partitionWalk) run(ctx context.Context, prefixes []string) error {
 }
 
 // list calls complete with the listing of each partition under a prefix.
-func (k *partitionWalk) list(ctx context.Context, prefix string, complete func(*partitionListing) error) error {
+func (w *partitionWalk) list(ctx context.Context, prefix string, complete func(*partitionListing) error) error {
 	current := &partitionListing{}
-	defer func() { k.listed.release(current) }()
-	for info, err := range k.w.Store.List(ctx, prefix, "") {
+	defer func() { w.listed.release(current) }()
+	for info, err := range w.w.Store.List(ctx, prefix, "") {
 		if err != nil {
 			return err
 		}
-		tp, ok := partitionOfKey(k.w.Layout, info.Key)
+		tp, ok := partitionOfKey(w.w.Layout, info.Key)
 		if !ok {
 			continue
 		}
@@ -156,30 +156,30 @@ func (k *partitionWalk) list(ctx context.Context, prefix string, complete func(*
 			if err := complete(current); err != nil {
 				return err
 			}
-			k.listed.release(current)
+			w.listed.release(current)
 			current = &partitionListing{tp: tp}
 		}
-		k.listed.add(current, info)
+		w.listed.add(current, info)
 	}
 	return complete(current)
 }
 
 // startRead waits until a partition fits in memory, and adds its reading to reads.
-func (k *partitionWalk) startRead(ctx context.Context, reads *errgroup.Group, l *partitionListing) error {
+func (w *partitionWalk) startRead(ctx context.Context, reads *errgroup.Group, l *partitionListing) error {
 	if l.sizes.Len() == 0 {
 		return nil
 	}
-	if _, again := k.seen.LoadOrStore(l.tp, true); again { // a part of the keys would pass for a shorter log
-		return fmt.Errorf("the store lists the keys under %s out of order", k.w.Layout.PartitionPrefix(l.tp))
+	if _, again := w.seen.LoadOrStore(l.tp, true); again { // a part of the keys would pass for a shorter log
+		return fmt.Errorf("the store lists the keys under %s out of order", w.w.Layout.PartitionPrefix(l.tp))
 	}
-	release, err := k.loaded.reserve(ctx, int64(l.sizes.Len()))
+	release, err := w.loaded.reserve(ctx, int64(l.sizes.Len()))
 	if err != nil {
 		return err
 	}
 	p := l.load()
 	reads.Go(func() error {
 		defer release()
-		return k.read(ctx, p)
+		return w.read(ctx, p)
 	})
 	return nil
 }

@@ -24,25 +24,25 @@ func newListingLimit(objectsMax int) *listingLimit {
 }
 
 // add appends an object to a listing, once there is room.
-func (m *listingLimit) add(l *partitionListing, o objstore.Info) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
+func (ll *listingLimit) add(l *partitionListing, o objstore.Info) {
+	ll.mu.Lock()
+	defer ll.mu.Unlock()
 	if l.sizes.Len() == 0 {
-		m.open = append(m.open, l)
+		ll.open = append(ll.open, l)
 	}
-	for m.free <= 0 && m.open[0] != l {
-		m.released.Wait()
+	for ll.free <= 0 && ll.open[0] != l {
+		ll.released.Wait()
 	}
-	m.free--
+	ll.free--
 	l.sizes.Set(o.Key, o.Bytes)
 }
 
 // release empties a listing. Every listing must be released, also after an error.
-func (m *listingLimit) release(l *partitionListing) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.open = slices.DeleteFunc(m.open, func(other *partitionListing) bool { return other == l })
-	m.free += l.sizes.Len()
+func (ll *listingLimit) release(l *partitionListing) {
+	ll.mu.Lock()
+	defer ll.mu.Unlock()
+	ll.open = slices.DeleteFunc(ll.open, func(other *partitionListing) bool { return other == l })
+	ll.free += l.sizes.Len()
 	l.sizes = manifest.Sizes{}
-	m.released.Broadcast()
+	ll.released.Broadcast()
 }

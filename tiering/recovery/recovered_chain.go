@@ -83,16 +83,16 @@ func (s *storedPartition) firstBase() (first cluster.Offset, found bool) {
 
 // endAtUnfinishedUpload drops the segments that follow an unfinished upload. That is the first offset gap, at or
 // after from, that is followed only by parallel uploads (manifest.IsOverlappingUpload).
-func (l *recoveredChain) endAtUnfinishedUpload(from cluster.Offset) {
+func (r *recoveredChain) endAtUnfinishedUpload(from cluster.Offset) {
 	beganInTurn := func(s *candidateSegment) bool { return !manifest.IsOverlappingUpload(s.id()) }
-	for gap, lost := range l.lost {
-		kept := slices.IndexFunc(l.segments, func(s *candidateSegment) bool { return s.End > lost.From })
-		if lost.From < from || kept < 0 || slices.ContainsFunc(l.segments[kept:], beganInTurn) {
+	for gap, lost := range r.lost {
+		kept := slices.IndexFunc(r.segments, func(s *candidateSegment) bool { return s.End > lost.From })
+		if lost.From < from || kept < 0 || slices.ContainsFunc(r.segments[kept:], beganInTurn) {
 			continue
 		}
-		l.skippedObjects = len(l.segments) - kept
-		l.segments = l.segments[:kept]
-		l.lost = l.lost[:gap]
+		r.skippedObjects = len(r.segments) - kept
+		r.segments = r.segments[:kept]
+		r.lost = r.lost[:gap]
 		return
 	}
 }

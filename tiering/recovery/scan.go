@@ -150,19 +150,19 @@ func (s *Service) readPartition(
 }
 
 // add enters a partition. Several goroutines may call it at once.
-func (v *storeScan) add(p *scannedPartition) {
-	v.adding.Lock()
-	defer v.adding.Unlock()
-	if v.topics[p.tp.Topic] == nil {
-		v.topics[p.tp.Topic] = map[int32]*scannedPartition{}
+func (s *storeScan) add(p *scannedPartition) {
+	s.adding.Lock()
+	defer s.adding.Unlock()
+	if s.topics[p.tp.Topic] == nil {
+		s.topics[p.tp.Topic] = map[int32]*scannedPartition{}
 	}
-	v.topics[p.tp.Topic][p.tp.Partition] = p
+	s.topics[p.tp.Topic][p.tp.Partition] = p
 }
 
 // partition finds a partition, or adds one without objects.
-func (v *storeScan) partition(tp cluster.TopicPartition) *scannedPartition {
-	if v.topics[tp.Topic][tp.Partition] == nil {
-		v.add(newScannedPartition(tp))
+func (s *storeScan) partition(tp cluster.TopicPartition) *scannedPartition {
+	if s.topics[tp.Topic][tp.Partition] == nil {
+		s.add(newScannedPartition(tp))
 	}
-	return v.topics[tp.Topic][tp.Partition]
+	return s.topics[tp.Topic][tp.Partition]
 }

@@ -17,42 +17,42 @@ import (
 
 // undeletePrefixes returns the prefixes to read if a request only brings back topics that this cluster has deleted.
 // It returns nil if the metadata may not know all that the request concerns.
-func (v *storeScan) undeletePrefixes(r Request, window time.Duration) (prefixes []string) {
-	unfinished := v.img.RecoveryUnfinished() || len(v.img.TopicsWithHold(cluster.HoldOffline)) > 0
-	if len(r.Names) == 0 || v.owner.ClusterID != v.img.ClusterID() || unfinished || v.lacksSavedSchemas() {
+func (s *storeScan) undeletePrefixes(r Request, window time.Duration) (prefixes []string) {
+	unfinished := s.img.RecoveryUnfinished() || len(s.img.TopicsWithHold(cluster.HoldOffline)) > 0
+	if len(r.Names) == 0 || s.owner.ClusterID != s.img.ClusterID() || unfinished || s.lacksSavedSchemas() {
 		return nil
 	}
 	for _, name := range r.Names {
-		if !slices.ContainsFunc(v.deleted, func(d catalog.DeletedTopic) bool {
-			return isNamed([]string{name}, d.Name, d.Topic) && v.now.Sub(time.UnixMilli(d.DeletedMs)) < window
+		if !slices.ContainsFunc(s.deleted, func(d catalog.DeletedTopic) bool {
+			return isNamed([]string{name}, d.Name, d.Topic) && s.now.Sub(time.UnixMilli(d.DeletedMs)) < window
 		}) {
 			return nil
 		}
 	}
-	for id, t := range v.knownTopics(nil) {
+	for id, t := range s.knownTopics(nil) {
 		if !r.concerns(t.name, id) {
 			continue
 		}
 		for n := range t.partitions {
-			prefixes = append(prefixes, v.layout.PartitionPrefix(cluster.TopicPartition{Topic: id, Partition: n}))
+			prefixes = append(prefixes, s.layout.PartitionPrefix(cluster.TopicPartition{Topic: id, Partition: n}))
 		}
 	}
 	return prefixes
 }
 
 // lacksSavedSchemas reports whether a snapshot has the schemas topic, and this cluster has none.
-func (v *storeScan) lacksSavedSchemas() bool {
-	_, exists := v.img.Topic(cluster.SchemasTopic)
+func (s *storeScan) lacksSavedSchemas() bool {
+	_, exists := s.img.Topic(cluster.SchemasTopic)
 	isSchemas := func(t backup.Topic) bool { return t.Name == cluster.SchemasTopic }
-	return !exists && slices.ContainsFunc(v.backups, func(b backup.Backup) bool {
+	return !exists && slices.ContainsFunc(s.backups, func(b backup.Backup) bool {
 		return b.Snapshot != nil && slices.ContainsFunc(b.Snapshot.Topics, isSchemas)
 	})
 }
 
 // showsOutdatedMetadata reports whether a scanned topic has objects or partitions that the metadata lacks.
-func (v *storeScan) showsOutdatedMetadata() bool {
-	known, saved := v.knownTopics(nil), v.knownTopics(v.latestSnapshot())
-	for id, partitions := range v.topics {
+func (s *storeScan) showsOutdatedMetadata() bool {
+	known, saved := s.knownTopics(nil), s.knownTopics(s.latestSnapshot())
+	for id, partitions := range s.topics {
 		count := known[id].partitions
 		for _, p := range partitions {
 			if p.ahead || saved[id].partitions > count || (p.manifest != nil && p.manifest.PartitionCount > count) {
@@ -69,7 +69,7 @@ type knownTopic struct {
 }
 
 // knownTopics returns the topics of the metadata, with the deleted ones, and of a snapshot, which may be nil.
-func (v *storeScan) knownTopics(snapshot *backup.Snapshot) map[cluster.TopicID]knownTopic {
+func (s *storeScan) knownTopics(snapshot *backup.Snapshot) map[cluster.TopicID]knownTopic {
 	known := map[cluster.TopicID]knownTopic{}
 	add := func(id cluster.TopicID, name string, partitions int32) {
 		known[id] = knownTopic{name, max(partitions, known[id].partitions)}
@@ -79,10 +79,10 @@ func (v *storeScan) knownTopics(snapshot *backup.Snapshot) map[cluster.TopicID]k
 			add(cluster.TopicID(t.ID), t.Name, t.Partitions)
 		}
 	}
-	for _, d := range v.deleted {
+	for _, d := range s.deleted {
 		add(d.Topic, d.Name, d.Partitions)
 	}
-	for t := range v.img.Topics() {
+	for t := range s.img.Topics() {
 		add(t.ID, t.Name, int32(len(t.Partitions)))
 	}
 	return known
@@ -90,12 +90,12 @@ func (v *storeScan) knownTopics(snapshot *backup.Snapshot) map[cluster.TopicID]k
 
 // predecessorSnapshot returns the snapshot of the last other cluster that owned the store, or nil. No older snapshot
 // stands in for it, because the plan then needs the manifests to tell whether it is missing.
-func (v *storeScan) predecessorSnapshot() *backup.Snapshot {
-	generation := v.owner.Generation
-	if v.owner.ClusterID == v.img.ClusterID() {
+func (s *storeScan) predecessorSnapshot() *backup.Snapshot {
+	generation := s.owner.Generation
+	if s.owner.ClusterID == s.img.ClusterID() {
 		generation--
 	}
-	for _, b := range v.backups {
+	for _, b := range s.backups {
 		if b.Generation == generation {
 			return b.Snapshot
 		}
@@ -106,45 +106,45 @@ func (v *storeScan) predecessorSnapshot() *backup.Snapshot {
 // searchPrefixes returns the prefixes that a request must read. For chosen topics it searches the store, because a
 // topic may have been created again, or have got partitions, after the snapshot. The partitions of the other topics
 // enter the scan unread. They get their manifests' headers unless the metadata or the snapshot names the topic.
-func (v *storeScan) searchPrefixes(
+func (s *storeScan) searchPrefixes(
 	ctx context.Context, w manifest.Writer, r Request, snapshot *backup.Snapshot,
 ) (prefixes []string, _ error) {
 	if len(r.Names) == 0 {
-		return shardPrefixes(v.layout), nil
+		return shardPrefixes(s.layout), nil
 	}
-	known := v.knownTopics(snapshot)
-	if err := v.findPartitions(ctx, w, known); err != nil {
+	known := s.knownTopics(snapshot)
+	if err := s.findPartitions(ctx, w, known); err != nil {
 		return nil, err
 	}
-	for id, partitions := range v.topics {
-		own, exists := v.img.TopicByID(id)
+	for id, partitions := range s.topics {
+		own, exists := s.img.TopicByID(id)
 		unfinished := exists && own.Hold == cluster.HoldOffline // every recovery finishes it (V9)
 		named := func(p *scannedPartition) bool { return r.concerns(p.name, id) }
 		wanted := (unfinished && !r.Attach) || slices.ContainsFunc(slices.Collect(maps.Values(partitions)), named)
 		for n, p := range partitions {
 			if wanted || p.name == "" {
-				prefixes = append(prefixes, v.layout.PartitionPrefix(p.tp))
+				prefixes = append(prefixes, s.layout.PartitionPrefix(p.tp))
 				delete(partitions, n) // its objects may be gone by the time that it is read
 			}
 		}
 		if len(partitions) == 0 {
-			delete(v.topics, id)
+			delete(s.topics, id)
 		}
 	}
 	return prefixes, nil
 }
 
 // findPartitions adds the store's partitions to the scan, with the names of their topics.
-func (v *storeScan) findPartitions(
+func (s *storeScan) findPartitions(
 	ctx context.Context, w manifest.Writer, known map[cluster.TopicID]knownTopic,
 ) error {
-	shards := shardPrefixes(v.layout)
+	shards := shardPrefixes(s.layout)
 	work, ctx := errgroup.WithContext(ctx)
 	work.SetLimit(len(shards) + concurrentPartitionsMax)
 	visit := func(tp cluster.TopicPartition, _ objstore.Info) {
 		p := newScannedPartition(tp)
 		p.name = known[tp.Topic].name
-		v.add(p)
+		s.add(p)
 		if p.name == "" {
 			work.Go(func() error { return p.readHeaders(ctx, w) })
 		}

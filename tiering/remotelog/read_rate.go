@@ -38,34 +38,34 @@ type readRate struct {
 }
 
 // afterRead returns the rate with its decay and pause updated for a read at now.
-func (p readRate) afterRead(now time.Time) readRate {
-	if !p.last.IsZero() {
-		idle := max(now.Sub(p.last), 0)
-		p.recent *= math.Exp(-idle.Seconds())
-		p.pause = max(idle, p.pause-idle/8)
+func (r readRate) afterRead(now time.Time) readRate {
+	if !r.last.IsZero() {
+		idle := max(now.Sub(r.last), 0)
+		r.recent *= math.Exp(-idle.Seconds())
+		r.pause = max(idle, r.pause-idle/8)
 	}
-	p.last = now
-	return p
+	r.last = now
+	return r
 }
 
 // afterSequentialRead returns the rate after a read that continued where an earlier read ended.
-func (p readRate) afterSequentialRead(bytes int64, waited bool, chunk int64) readRate {
-	p.recent += float64(bytes)
+func (r readRate) afterSequentialRead(bytes int64, waited bool, chunk int64) readRate {
+	r.recent += float64(bytes)
 	if waited {
-		p.wanted = min(4*p.wanted, maxReadAheadBytes)
+		r.wanted = min(4*r.wanted, maxReadAheadBytes)
 	}
-	p.wanted = max(p.wanted, minReadAheadChunks*chunk)
-	return p
+	r.wanted = max(r.wanted, minReadAheadChunks*chunk)
+	return r
 }
 
 // window returns how many bytes to read ahead, if the budget allows.
-func (p readRate) window(chunk int64) int64 {
-	return min(p.wanted, max(int64(readAheadWindowSeconds*p.recent), minReadAheadChunks*chunk))
+func (r readRate) window(chunk int64) int64 {
+	return min(r.wanted, max(int64(readAheadWindowSeconds*r.recent), minReadAheadChunks*chunk))
 }
 
 // isIdle reports whether the reader has stayed away for much longer than it usually does.
-func (p readRate) isIdle(now time.Time) bool {
-	return now.Sub(p.last) > min(max(idleTimeoutFactor*p.pause, minIdleTimeout), maxIdleTimeout)
+func (r readRate) isIdle(now time.Time) bool {
+	return now.Sub(r.last) > min(max(idleTimeoutFactor*r.pause, minIdleTimeout), maxIdleTimeout)
 }
 
 // bytesPerGet returns the size of each read-ahead GET: whole chunks, and small enough for several GETs to fit in the window.

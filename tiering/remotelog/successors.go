@@ -55,19 +55,19 @@ func (l *Log) readCachedSuccessors(ctx context.Context, reader *reader, rd parti
 
 // mayContinue reports whether the read has reached the end of its last object, with the
 // markers of all its aborted transactions (R9).
-func (got *readResult) mayContinue() bool {
-	end := got.last.seg.End
+func (rr *readResult) mayContinue() bool {
+	end := rr.last.seg.End
 	endsLater := func(txn producerstate.AbortedTxn) bool { return txn.Last >= end }
-	return got.slice.NextOffset == end && !slices.ContainsFunc(got.slice.Aborted, endsLater)
+	return rr.slice.NextOffset == end && !slices.ContainsFunc(rr.slice.Aborted, endsLater)
 }
 
-func (got *readResult) add(r *objectRead, more partition.RemoteSlice) {
-	got.slice.Regions = append(got.slice.Regions, more.Regions...)
-	got.slice.Aborted = slices.Concat(got.slice.Aborted, more.Aborted)
-	got.slice.Bytes += more.Bytes
-	got.slice.NextOffset = more.NextOffset
-	got.last = r
-	got.objects++
+func (rr *readResult) add(r *objectRead, more partition.RemoteSlice) {
+	rr.slice.Regions = append(rr.slice.Regions, more.Regions...)
+	rr.slice.Aborted = slices.Concat(rr.slice.Aborted, more.Aborted)
+	rr.slice.Bytes += more.Bytes
+	rr.slice.NextOffset = more.NextOffset
+	rr.last = r
+	rr.objects++
 }
 
 // successor returns the readable object that starts where seg ends, unless the local log serves its offsets (R11).

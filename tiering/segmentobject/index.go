@@ -59,12 +59,12 @@ func ParseIndex(key string, sum request.ObjectSummary, b []byte) (*Index, error)
 	return x.matching(sum)
 }
 
-// matching returns x if sum describes its object.
-func (x *Index) matching(sum request.ObjectSummary) (*Index, error) {
-	if x.sum != sum {
-		return nil, corruptError(x.key, sum.IndexPosition, "the object describes itself as %+v, the catalog as %+v", x.sum, sum)
+// matching returns in if sum describes its object.
+func (in *Index) matching(sum request.ObjectSummary) (*Index, error) {
+	if in.sum != sum {
+		return nil, corruptError(in.key, sum.IndexPosition, "the object describes itself as %+v, the catalog as %+v", in.sum, sum)
 	}
-	return x, nil
+	return in, nil
 }
 
 // initialTailReadBytes is how much of an object's end OpenIndex reads first. It covers the whole index of a segment of about 100 MiB.
@@ -161,46 +161,46 @@ func parseIndex(key string, b []byte, objectBytes int64) (*Index, error) {
 }
 
 // addSection adds a section to the index. Its checksum is already verified.
-func (x *Index) addSection(s Section, data []byte) error {
+func (in *Index) addSection(s Section, data []byte) error {
 	entryBytes := map[SectionType]int64{
 		SectionOffsets: offsetEntryBytes, SectionTimes: timeEntryBytes,
 		SectionAborted: abortedTxnEntryBytes, SectionEpochs: epochEntryBytes,
 	}[s.Type]
 	if s.Bytes != int64(s.Count)*entryBytes && entryBytes != 0 {
-		return corruptError(x.key, s.Position, "section of type %d: %d bytes for %d entries", s.Type, s.Bytes, s.Count)
+		return corruptError(in.key, s.Position, "section of type %d: %d bytes for %d entries", s.Type, s.Bytes, s.Count)
 	}
 	switch s.Type {
 	case SectionOffsets:
-		x.offsets = indexEntries(data)
+		in.offsets = indexEntries(data)
 	case SectionTimes:
-		x.times = indexEntries(data)
+		in.times = indexEntries(data)
 	case SectionAborted:
-		x.aborted = parseAborted(data)
+		in.aborted = parseAborted(data)
 	case SectionProducerSnapshot:
-		x.snapshot = data
+		in.snapshot = data
 	case SectionEpochs:
-		x.epochs = parseEpochs(data)
+		in.epochs = parseEpochs(data)
 	default:
 		if s.Flags&flagMandatory != 0 {
-			return fmt.Errorf("%w: %s has a section of type %d", ErrVersion, x.key, s.Type)
+			return fmt.Errorf("%w: %s has a section of type %d", ErrVersion, in.key, s.Type)
 		}
 	}
 	if s.Type == SectionOffsets || s.Type == SectionTimes {
-		if !indexEntries(data).strictlyIncreasing(x.footer.SegmentBytes) {
-			return corruptError(x.key, s.Position, "entries of section type %d do not rise", s.Type)
+		if !indexEntries(data).strictlyIncreasing(in.footer.SegmentBytes) {
+			return corruptError(in.key, s.Position, "entries of section type %d do not rise", s.Type)
 		}
 	}
 	return nil
 }
 
 // Bytes returns the approximate memory size of the index.
-func (x *Index) Bytes() int64 { return x.bytes }
+func (in *Index) Bytes() int64 { return in.bytes }
 
 // Summary returns the object's catalog entry.
-func (x *Index) Summary() request.ObjectSummary { return x.sum }
+func (in *Index) Summary() request.ObjectSummary { return in.sum }
 
 // Footer returns the object's footer. The caller must not change it.
-func (x *Index) Footer() *Footer { return x.footer }
+func (in *Index) Footer() *Footer { return in.footer }
 
 // Range is a byte range [Start, End) within an object's record batches.
 type Range struct{ Start, End int64 }
@@ -210,49 +210,49 @@ type Range struct{ Start, End int64 }
 // batches up to that batch lie wholly in the range. In a sparse object the range may
 // have no batch that reaches offset; the batch at Range.End is then the first that
 // does. ok is false if offset is outside [Base, End).
-func (x *Index) Find(offset cluster.Offset) (r Range, ok bool) {
-	if offset < x.footer.Base || offset >= x.footer.End {
+func (in *Index) Find(offset cluster.Offset) (r Range, ok bool) {
+	if offset < in.footer.Base || offset >= in.footer.End {
 		return Range{}, false
 	}
-	i := max(0, x.offsets.searchKeyAbove(int64(offset-x.footer.Base))-1)
-	return Range{x.offsets.position(i), x.endOfEntry(i)}, true
+	i := max(0, in.offsets.searchKeyAbove(int64(offset-in.footer.Base))-1)
+	return Range{in.offsets.position(i), in.endOfEntry(i)}, true
 }
 
 // endOfEntry returns the byte position of offset index entry i+1, or the end of the batches if i is the last entry.
-func (x *Index) endOfEntry(i int) int64 {
-	if i+1 < x.offsets.len() {
-		return x.offsets.position(i + 1)
+func (in *Index) endOfEntry(i int) int64 {
+	if i+1 < in.offsets.len() {
+		return in.offsets.position(i + 1)
 	}
-	return x.footer.SegmentBytes
+	return in.footer.SegmentBytes
 }
 
 // FindTimestamp returns the byte range to scan for the first record with offset >= from and timestamp >= ts. Range.Start is a
 // batch boundary at or before that record. If from is too high for the time index to give an upper bound, Range.End is the end of
 // all batches, although the record is usually near Start. ok is false if no record can match.
-func (x *Index) FindTimestamp(ts int64, from cluster.Offset) (r Range, ok bool) {
-	if ts > x.footer.MaxTimestamp || from >= x.footer.End {
+func (in *Index) FindTimestamp(ts int64, from cluster.Offset) (r Range, ok bool) {
+	if ts > in.footer.MaxTimestamp || from >= in.footer.End {
 		return Range{}, false
 	}
 	// The first timestamp >= ts lies between time index entry i and the preceding offset index entry. That holds because the time
 	// index has an entry at every indexed position at which the maximum timestamp has risen.
-	r = Range{End: x.footer.SegmentBytes}
-	if i := x.times.searchAtLeast(ts); i < x.times.len() {
-		r.End = x.times.position(i)
+	r = Range{End: in.footer.SegmentBytes}
+	if i := in.times.searchAtLeast(ts); i < in.times.len() {
+		r.End = in.times.position(i)
 	}
-	r.Start = x.offsets.lastPositionBefore(r.End)
-	if f, ok := x.Find(from); ok && f.Start > r.Start {
+	r.Start = in.offsets.lastPositionBefore(r.End)
+	if f, ok := in.Find(from); ok && f.Start > r.Start {
 		r.Start = f.Start
 		if f.End >= r.End {
-			r.End = x.footer.SegmentBytes
+			r.End = in.footer.SegmentBytes
 		}
 	}
 	return r, true
 }
 
 // Aborted returns the aborted transactions that overlap [from, to).
-func (x *Index) Aborted(from, to cluster.Offset) []producerstate.AbortedTxn {
+func (in *Index) Aborted(from, to cluster.Offset) []producerstate.AbortedTxn {
 	var found []producerstate.AbortedTxn
-	for _, t := range x.aborted {
+	for _, t := range in.aborted {
 		if t.First < to && t.Last >= from {
 			found = append(found, t)
 		}
@@ -262,23 +262,23 @@ func (x *Index) Aborted(from, to cluster.Offset) []producerstate.AbortedTxn {
 
 // ProducerSnapshot is the producer state at End; empty where there was none.
 // The caller does not change it.
-func (x *Index) ProducerSnapshot() []byte { return x.snapshot }
+func (in *Index) ProducerSnapshot() []byte { return in.snapshot }
 
 // Epochs is the leader epoch list up to End. The caller does not change it.
-func (x *Index) Epochs() []leaderepoch.Entry { return x.epochs }
+func (in *Index) Epochs() []leaderepoch.Entry { return in.epochs }
 
 // VerifyChunks compares b, the batches' bytes from position on, with the chunk
 // checksums. position is a multiple of Footer.ChunkBytes; b ends at such a multiple or
 // at the end of the batches.
-func (x *Index) VerifyChunks(position int64, b []byte) error {
-	c, end := x.footer.ChunkBytes, position+int64(len(b))
-	if position < 0 || position%c != 0 || end%c != 0 && end != x.footer.SegmentBytes || end > x.footer.SegmentBytes {
-		return fmt.Errorf("verify chunks: [%d, %d) of %d bytes is not made of whole chunks of %d", position, end, x.footer.SegmentBytes, c)
+func (in *Index) VerifyChunks(position int64, b []byte) error {
+	c, end := in.footer.ChunkBytes, position+int64(len(b))
+	if position < 0 || position%c != 0 || end%c != 0 && end != in.footer.SegmentBytes || end > in.footer.SegmentBytes {
+		return fmt.Errorf("verify chunks: [%d, %d) of %d bytes is not made of whole chunks of %d", position, end, in.footer.SegmentBytes, c)
 	}
 	for pos := position; pos < end; pos += c {
 		got := objstore.CRC32C(b[pos-position:][:min(c, end-pos)])
-		if want := x.footer.ChunkCRC32C[pos/c]; got != want {
-			return corruptError(x.key, pos, "chunk checksum: stored %08x, computed %08x", want, got)
+		if want := in.footer.ChunkCRC32C[pos/c]; got != want {
+			return corruptError(in.key, pos, "chunk checksum: stored %08x, computed %08x", want, got)
 		}
 	}
 	return nil

@@ -108,24 +108,24 @@ func (w *keyWriter) finish() []Section {
 
 // keyBlock yields the entries of the key block. A frame's checksum is compared
 // before its entries are yielded (S3).
-func (x *Index) keyBlock(ctx context.Context, get getRange) iter.Seq2[KeyEntry, error] {
+func (in *Index) keyBlock(ctx context.Context, get getRange) iter.Seq2[KeyEntry, error] {
 	return func(yield func(KeyEntry, error) bool) {
-		s, _ := x.footer.keySection()
+		s, _ := in.footer.keySection()
 		decoder, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(maxFrameBytes))
 		if err != nil {
 			yield(KeyEntry{}, err)
 			return
 		}
 		defer decoder.Close()
-		r := frameReader{key: x.key, decoder: decoder, from: newRangeReader(ctx, get, s.Position, s.Bytes), position: s.Position, end: s.Position + s.Bytes}
-		next, count := x.footer.Base, int64(0)
+		r := frameReader{key: in.key, decoder: decoder, from: newRangeReader(ctx, get, s.Position, s.Bytes), position: s.Position, end: s.Position + s.Bytes}
+		next, count := in.footer.Base, int64(0)
 		for r.position < r.end {
 			at := r.position
 			frame, err := r.next()
 			for err == nil && len(frame) > 0 {
 				var e KeyEntry
-				if e, frame, err = parseEntry(frame, next, x.footer.End); err != nil {
-					err = corruptError(x.key, at, "key block: %w", err)
+				if e, frame, err = parseEntry(frame, next, in.footer.End); err != nil {
+					err = corruptError(in.key, at, "key block: %w", err)
 				} else if !yield(e, nil) {
 					return
 				}
@@ -137,7 +137,7 @@ func (x *Index) keyBlock(ctx context.Context, get getRange) iter.Seq2[KeyEntry, 
 			}
 		}
 		if r.crc != s.CRC32C || count != int64(s.Count) {
-			yield(KeyEntry{}, corruptError(x.key, s.Position, "key block: %d entries with checksum %08x, the footer says %d with %08x", count, r.crc, s.Count, s.CRC32C))
+			yield(KeyEntry{}, corruptError(in.key, s.Position, "key block: %d entries with checksum %08x, the footer says %d with %08x", count, r.crc, s.Count, s.CRC32C))
 		}
 	}
 }

@@ -36,36 +36,36 @@ func appendTimeEntry(b []byte, e timeEntry) []byte {
 // indexEntries is an encoded offset or time index: increasing pairs of a key and a position, read in place.
 type indexEntries []byte
 
-func (p indexEntries) len() int             { return len(p) / 16 }
-func (p indexEntries) keyAt(i int) int64    { return int64(binary.BigEndian.Uint64(p[i*16:])) }
-func (p indexEntries) position(i int) int64 { return int64(binary.BigEndian.Uint64(p[i*16+8:])) }
+func (e indexEntries) len() int             { return len(e) / 16 }
+func (e indexEntries) keyAt(i int) int64    { return int64(binary.BigEndian.Uint64(e[i*16:])) }
+func (e indexEntries) position(i int) int64 { return int64(binary.BigEndian.Uint64(e[i*16+8:])) }
 
 // searchKeyAbove returns the smallest i with first(i) > v, or len.
-func (p indexEntries) searchKeyAbove(v int64) int {
-	return sort.Search(p.len(), func(i int) bool { return p.keyAt(i) > v })
+func (e indexEntries) searchKeyAbove(v int64) int {
+	return sort.Search(e.len(), func(i int) bool { return e.keyAt(i) > v })
 }
 
 // searchAtLeast returns the smallest i with first(i) >= v, or len.
-func (p indexEntries) searchAtLeast(v int64) int {
-	return sort.Search(p.len(), func(i int) bool { return p.keyAt(i) >= v })
+func (e indexEntries) searchAtLeast(v int64) int {
+	return sort.Search(e.len(), func(i int) bool { return e.keyAt(i) >= v })
 }
 
 // lastPositionBefore returns the highest position below end, or 0.
-func (p indexEntries) lastPositionBefore(end int64) int64 {
-	i := sort.Search(p.len(), func(i int) bool { return p.position(i) >= end })
+func (e indexEntries) lastPositionBefore(end int64) int64 {
+	i := sort.Search(e.len(), func(i int) bool { return e.position(i) >= end })
 	if i == 0 {
 		return 0
 	}
-	return p.position(i - 1)
+	return e.position(i - 1)
 }
 
 // strictlyIncreasing reports whether both columns rise strictly and positions stay below end.
-func (p indexEntries) strictlyIncreasing(end int64) bool {
-	for i := range p.len() {
-		if p.keyAt(i) < 0 || p.position(i) < 0 || p.position(i) >= end {
+func (e indexEntries) strictlyIncreasing(end int64) bool {
+	for i := range e.len() {
+		if e.keyAt(i) < 0 || e.position(i) < 0 || e.position(i) >= end {
 			return false
 		}
-		if i > 0 && (p.keyAt(i) <= p.keyAt(i-1) || p.position(i) <= p.position(i-1)) {
+		if i > 0 && (e.keyAt(i) <= e.keyAt(i-1) || e.position(i) <= e.position(i-1)) {
 			return false
 		}
 	}

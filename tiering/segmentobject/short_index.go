@@ -10,8 +10,8 @@ import (
 type ShortIndex struct{ x Index }
 
 // WithoutLookupTables returns the index without its offset and time entries, so that their memory can be freed.
-func (x *Index) WithoutLookupTables() *ShortIndex {
-	return &ShortIndex{Index{key: x.key, footer: x.footer, aborted: x.aborted}}
+func (in *Index) WithoutLookupTables() *ShortIndex {
+	return &ShortIndex{Index{key: in.key, footer: in.footer, aborted: in.aborted}}
 }
 
 // VerifyChunks is Index.VerifyChunks.

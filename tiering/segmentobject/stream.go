@@ -46,37 +46,37 @@ func newRangeReader(ctx context.Context, get getRange, position, n int64) *range
 	return &rangeReader{ctx: ctx, get: get, position: position, end: position + n, buf: make([]byte, min(n, streamGetBytesMax))}
 }
 
-func (w *rangeReader) Read(p []byte) (int, error) {
-	if w.ctx.Err() != nil {
-		return 0, context.Cause(w.ctx)
+func (r *rangeReader) Read(p []byte) (int, error) {
+	if r.ctx.Err() != nil {
+		return 0, context.Cause(r.ctx)
 	}
-	if len(w.unread) == 0 {
-		b := w.buf[:min(int64(len(w.buf)), w.end-w.position)]
+	if len(r.unread) == 0 {
+		b := r.buf[:min(int64(len(r.buf)), r.end-r.position)]
 		if len(b) == 0 {
 			return 0, io.EOF
 		}
-		if err := w.get(w.ctx, b, w.position); err != nil {
+		if err := r.get(r.ctx, b, r.position); err != nil {
 			return 0, err
 		}
-		w.unread, w.position = b, w.position+int64(len(b))
+		r.unread, r.position = b, r.position+int64(len(b))
 	}
-	n := copy(p, w.unread)
-	w.unread = w.unread[n:]
+	n := copy(p, r.unread)
+	r.unread = r.unread[n:]
 	return n, nil
 }
 
 // Batches yields the object's batches in order, bypassing the cache. Each is verified
 // (S2, S3), and valid until the next iteration. It stops after an error.
-func (x *Index) Batches(ctx context.Context, s objstore.Store) iter.Seq2[recordbatch.Batch, error] {
-	return x.batches(ctx, newStoreRangeGetter(s, x.key))
+func (in *Index) Batches(ctx context.Context, s objstore.Store) iter.Seq2[recordbatch.Batch, error] {
+	return in.batches(ctx, newStoreRangeGetter(s, in.key))
 }
 
 // errStopped aborts a scan when the caller breaks out of the iteration.
 var errStopped = errors.New("stopped")
 
-func (x *Index) batches(ctx context.Context, get getRange) iter.Seq2[recordbatch.Batch, error] {
+func (in *Index) batches(ctx context.Context, get getRange) iter.Seq2[recordbatch.Batch, error] {
 	return func(yield func(recordbatch.Batch, error) bool) {
-		sc := x.scanner()
+		sc := in.scanner()
 		sc.onBatch = func(recordbatch.Batch, int64, int64) error { return nil }
 		sc.onWhole = func(b recordbatch.Batch) error {
 			if !yield(b, nil) {
@@ -84,21 +84,21 @@ func (x *Index) batches(ctx context.Context, get getRange) iter.Seq2[recordbatch
 			}
 			return nil
 		}
-		err := x.scan(newRangeReader(ctx, get, 0, x.footer.SegmentBytes), sc)
+		err := in.scan(newRangeReader(ctx, get, 0, in.footer.SegmentBytes), sc)
 		if err != nil && !errors.Is(err, errStopped) {
 			yield(nil, err)
 		}
 	}
 }
 
-func (x *Index) scanner() *scanner {
-	f := x.footer
-	return newScanner(x.key, f.Base, f.End, f.Sparse, f.SegmentBytes)
+func (in *Index) scanner() *scanner {
+	f := in.footer
+	return newScanner(in.key, f.Base, f.End, f.Sparse, f.SegmentBytes)
 }
 
 // scan reads the segment from r in chunks. It verifies each chunk's checksum, and then passes the chunk to sc.
-func (x *Index) scan(r io.Reader, sc *scanner) error {
-	f := x.footer
+func (in *Index) scan(r io.Reader, sc *scanner) error {
+	f := in.footer
 	buf := make([]byte, min(f.ChunkBytes, f.SegmentBytes))
 	for pos := int64(0); pos < f.SegmentBytes; {
 		b := buf[:min(int64(len(buf)), f.SegmentBytes-pos)]
@@ -108,7 +108,7 @@ func (x *Index) scan(r io.Reader, sc *scanner) error {
 			}
 			return err
 		}
-		if err := x.VerifyChunks(pos, b); err != nil {
+		if err := in.VerifyChunks(pos, b); err != nil {
 			return err
 		}
 		if err := sc.feed(b); err != nil {
@@ -120,39 +120,39 @@ func (x *Index) scan(r io.Reader, sc *scanner) error {
 }
 
 // HasKeyBlock reports whether the object stores a separate list of record keys, so that Keys need not read the batches.
-func (x *Index) HasKeyBlock() bool {
-	_, ok := x.footer.keySection()
+func (in *Index) HasKeyBlock() bool {
+	_, ok := in.footer.keySection()
 	return ok
 }
 
 // IsAborted reports whether b, a batch of this object, holds records of an aborted
 // transaction.
-func (x *Index) IsAborted(b recordbatch.Batch) bool { return x.abortedSet().containsBatch(b) }
+func (in *Index) IsAborted(b recordbatch.Batch) bool { return in.abortedSet().containsBatch(b) }
 
 // Keys yields the object's key entries in offset order, bypassing the cache. It reads
 // the key block, or the batches if there is none; the entries are the same. It stops
 // after an error.
-func (x *Index) Keys(ctx context.Context, s objstore.Store) iter.Seq2[KeyEntry, error] {
-	get := newStoreRangeGetter(s, x.key)
-	if x.HasKeyBlock() {
-		return x.keyBlock(ctx, get)
+func (in *Index) Keys(ctx context.Context, s objstore.Store) iter.Seq2[KeyEntry, error] {
+	get := newStoreRangeGetter(s, in.key)
+	if in.HasKeyBlock() {
+		return in.keyBlock(ctx, get)
 	}
-	return x.keysFromBatches(ctx, get)
+	return in.keysFromBatches(ctx, get)
 }
 
 // keysFromBatches yields the object's key entries by decoding its batches, without using the key block.
-func (x *Index) keysFromBatches(ctx context.Context, get getRange) iter.Seq2[KeyEntry, error] {
+func (in *Index) keysFromBatches(ctx context.Context, get getRange) iter.Seq2[KeyEntry, error] {
 	return func(yield func(KeyEntry, error) bool) {
-		entries := entryReader{aborted: x.abortedSet()}
+		entries := entryReader{aborted: in.abortedSet()}
 		var position int64
-		for b, err := range x.batches(ctx, get) {
+		for b, err := range in.batches(ctx, get) {
 			if err != nil {
 				yield(KeyEntry{}, err)
 				return
 			}
 			for e, err := range entries.entriesOf(b) {
 				if err != nil {
-					yield(KeyEntry{}, &CorruptError{Key: x.key, Position: position, Cause: err})
+					yield(KeyEntry{}, &CorruptError{Key: in.key, Position: position, Cause: err})
 					return
 				}
 				if !yield(e, nil) {

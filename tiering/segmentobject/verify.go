@@ -48,10 +48,10 @@ func Verify(ctx context.Context, s objstore.Store, key string, size int64) (*Ind
 }
 
 // verifyKeyBlock compares the key block with the batches, which it reads again.
-func (x *Index) verifyKeyBlock(ctx context.Context, get getRange) error {
-	next, stop := iter.Pull2(x.keyBlock(ctx, get))
+func (in *Index) verifyKeyBlock(ctx context.Context, get getRange) error {
+	next, stop := iter.Pull2(in.keyBlock(ctx, get))
 	defer stop()
-	for want, err := range x.keysFromBatches(ctx, get) {
+	for want, err := range in.keysFromBatches(ctx, get) {
 		if err != nil {
 			return err
 		}
@@ -60,12 +60,12 @@ func (x *Index) verifyKeyBlock(ctx context.Context, get getRange) error {
 			return err
 		}
 		if got.Offset != want.Offset || got.Kind != want.Kind || got.Bytes != want.Bytes || !bytes.Equal(got.Key, want.Key) {
-			return corruptError(x.key, x.footer.SegmentBytes, "the key block differs from the batches at offset %d", want.Offset)
+			return corruptError(in.key, in.footer.SegmentBytes, "the key block differs from the batches at offset %d", want.Offset)
 		}
 	}
 	extra, err, more := next()
 	if more && err == nil {
-		err = corruptError(x.key, x.footer.SegmentBytes, "the key block goes on after the batches, at offset %d", extra.Offset)
+		err = corruptError(in.key, in.footer.SegmentBytes, "the key block goes on after the batches, at offset %d", extra.Offset)
 	}
 	return err
 }

@@ -41,15 +41,15 @@ func newAged(t *testing.T, generation int64, segments ...int) *aged {
 	return w
 }
 
-func (w *aged) summary(r *tiertest.Replica) catalog.Summary {
-	sum, _ := w.catalog.Summary(r.TP)
+func (a *aged) summary(r *tiertest.Replica) catalog.Summary {
+	sum, _ := a.catalog.Summary(r.TP)
 	return sum
 }
 
-func (w *aged) publish(r *tiertest.Replica, count int) {
-	layout, err := w.own.Check(w.t.Context())
-	require.NoError(w.t, err)
-	first := int(w.summary(r).RemoteEnd / 10)
+func (a *aged) publish(r *tiertest.Replica, count int) {
+	layout, err := a.own.Check(a.t.Context())
+	require.NoError(a.t, err)
+	first := int(a.summary(r).RemoteEnd / 10)
 	var events []catalog.Event
 	for n := range count {
 		s := catalogtest.Segment(first + n)
@@ -57,7 +57,7 @@ func (w *aged) publish(r *tiertest.Replica, count int) {
 		s.Key = layout.SegmentKey(r.TP, s.Base, s.ID)
 		events = append(events, catalog.RestoredEvent{LeaderEpoch: 1, Segment: s})
 	}
-	require.NoError(w.t, w.catalog.Apply(r.TP, events...))
+	require.NoError(a.t, a.catalog.Apply(r.TP, events...))
 }
 
 func retainSegments(r *tiertest.Replica, count int) {
@@ -65,10 +65,10 @@ func retainSegments(r *tiertest.Replica, count int) {
 }
 
 // readsDuring returns how many entries of the first partition are read while the time passes.
-func (w *aged) readsDuring(d time.Duration) int {
-	before := w.catalog.Reads(w.r.TP)
-	w.pass(d)
-	return w.catalog.Reads(w.r.TP) - before
+func (a *aged) readsDuring(d time.Duration) int {
+	before := a.catalog.Reads(a.r.TP)
+	a.pass(d)
+	return a.catalog.Reads(a.r.TP) - before
 }
 
 func TestAnUploadCostsTheSameAtAnyAge(t *testing.T) {

@@ -104,11 +104,11 @@ func keyOf(req request.Request) request.Request {
 }
 
 // replicas yields those of topics that exist.
-func (w *tier) replicas() []*tiertest.Replica {
-	if w.gone.Load() {
-		return []*tiertest.Replica{w.kept}
+func (ti *tier) replicas() []*tiertest.Replica {
+	if ti.gone.Load() {
+		return []*tiertest.Replica{ti.kept}
 	}
-	return []*tiertest.Replica{w.kept, w.deleted}
+	return []*tiertest.Replica{ti.kept, ti.deleted}
 }
 
 func each[R any](w *tier, as func(*tiertest.Replica) R) func() iter.Seq[R] {
@@ -123,12 +123,12 @@ func each[R any](w *tier, as func(*tiertest.Replica) R) func() iter.Seq[R] {
 	}
 }
 
-func (w *tier) start() {
-	w.archive = archive.New(archive.Config{
-		Store: w.store, Ownership: w.own, Submitter: w.catalog, Catalog: w.catalog, Interval: time.Second, UploadDeadline: 2 * time.Minute, Workers: 1, Due: w.catalog.Due(),
-		Replicas: each(w, func(r *tiertest.Replica) archive.Replica { return r }),
+func (ti *tier) start() {
+	ti.archive = archive.New(archive.Config{
+		Store: ti.store, Ownership: ti.own, Submitter: ti.catalog, Catalog: ti.catalog, Interval: time.Second, UploadDeadline: 2 * time.Minute, Workers: 1, Due: ti.catalog.Due(),
+		Replicas: each(ti, func(r *tiertest.Replica) archive.Replica { return r }),
 		Replica: func(tp cluster.TopicPartition) (archive.Replica, bool) {
-			for _, r := range w.replicas() {
+			for _, r := range ti.replicas() {
 				if r.TP == tp {
 					return r, true
 				}
@@ -136,10 +136,10 @@ func (w *tier) start() {
 			return nil, false
 		},
 	})
-	w.sweep = sweep.New(sweep.Config{
-		Store: w.store, Ownership: w.own, Submitter: w.catalog, Catalog: w.catalog, ClusterID: "c",
+	ti.sweep = sweep.New(sweep.Config{
+		Store: ti.store, Ownership: ti.own, Submitter: ti.catalog, Catalog: ti.catalog, ClusterID: "c",
 		Topic: func(id cluster.TopicID) (*image.Topic, bool) {
-			for _, r := range w.replicas() {
+			for _, r := range ti.replicas() {
 				if r.TP.Topic == id {
 					return &image.Topic{Name: r.Name, ID: id, Partitions: []*image.Partition{{}}}, true
 				}
@@ -147,71 +147,71 @@ func (w *tier) start() {
 			return nil, false
 		},
 		Replica: func(tp cluster.TopicPartition) (sweep.Replica, bool) {
-			for _, r := range w.replicas() {
+			for _, r := range ti.replicas() {
 				if r.TP == tp {
 					return r, true
 				}
 			}
 			return nil, false
 		},
-		Due:      w.catalog.Due,
+		Due:      ti.catalog.Due,
 		Interval: time.Second, ManifestInterval: 3 * time.Second, DeleteDelay: 20 * time.Second, ScrubInterval: -1,
 	})
-	cache, err := rangecache.Open(rangecache.Config{FS: w.disk, Dir: tierCache, LimitBytes: 1 << 20})
-	require.NoError(w.t, err)
-	w.cache = cache
-	w.disk.SetInjector(w.inject)
-	w.log = remotelog.New(remotelog.Config{
-		Store: w.store, Catalog: w.catalog, Submitter: w.catalog, Cache: cache, Location: w.own.Location, BadObjectBackoff: 5 * time.Second,
+	cache, err := rangecache.Open(rangecache.Config{FS: ti.disk, Dir: tierCache, LimitBytes: 1 << 20})
+	require.NoError(ti.t, err)
+	ti.cache = cache
+	ti.disk.SetInjector(ti.inject)
+	ti.log = remotelog.New(remotelog.Config{
+		Store: ti.store, Catalog: ti.catalog, Submitter: ti.catalog, Cache: cache, Location: ti.own.Location, BadObjectBackoff: 5 * time.Second,
 	})
-	w.archive.Start()
-	w.sweep.Start()
-	w.t.Cleanup(func() {
-		require.NoError(w.t, w.archive.Close())
-		require.NoError(w.t, w.sweep.Close())
-		require.NoError(w.t, w.log.Close())
-		require.NoError(w.t, cache.Close())
+	ti.archive.Start()
+	ti.sweep.Start()
+	ti.t.Cleanup(func() {
+		require.NoError(ti.t, ti.archive.Close())
+		require.NoError(ti.t, ti.sweep.Close())
+		require.NoError(ti.t, ti.log.Close())
+		require.NoError(ti.t, cache.Close())
 	})
 }
 
 // fail keeps the first violation of an invariant.
-func (w *tier) fail(format string, a ...any) {
+func (ti *tier) fail(format string, a ...any) {
 	text := fmt.Sprintf(format, a...)
-	w.broken.CompareAndSwap(nil, &text)
+	ti.broken.CompareAndSwap(nil, &text)
 }
 
 // checkPublished: I5, what the catalog names is there and whole.
-func (w *tier) checkPublished(p request.PublishSegment) {
-	seg, ok, err := w.catalog.Find(p.Partition, p.ID)
+func (ti *tier) checkPublished(p request.PublishSegment) {
+	seg, ok, err := ti.catalog.Find(p.Partition, p.ID)
 	if err != nil || !ok || seg.State != catalog.Live {
 		return
 	}
-	if _, err := segmentobject.Verify(context.Background(), w.objects, seg.Key, seg.Object.ObjectBytes); err != nil {
-		w.fail("I5: published, but %v", err)
+	if _, err := segmentobject.Verify(context.Background(), ti.objects, seg.Key, seg.Object.ObjectBytes); err != nil {
+		ti.fail("I5: published, but %v", err)
 	}
 }
 
 // checkDeleted: I5, neither catalog nor manifest names what is deleted.
-func (w *tier) checkDeleted(object string) {
-	location, _ := w.own.Location()
-	layout := manifest.Layout{Store: w.store.Location(), Location: location}
+func (ti *tier) checkDeleted(object string) {
+	location, _ := ti.own.Location()
+	layout := manifest.Layout{Store: ti.store.Location(), Location: location}
 	tp, _, ok := layout.ParseKey(object)
 	if !ok || !strings.HasSuffix(object, manifest.SegmentSuffix) {
 		return
 	}
-	for s, err := range w.catalog.Live(tp, 0) {
+	for s, err := range ti.catalog.Live(tp, 0) {
 		if err != nil || s.Key == object {
-			w.fail("I5: a live object is deleted: %s (%v)", object, err)
+			ti.fail("I5: a live object is deleted: %s (%v)", object, err)
 		}
 	}
-	writer := manifest.Writer{Store: w.objects, Layout: layout}
+	writer := manifest.Writer{Store: ti.objects, Layout: layout}
 	m, err := writer.Latest(context.Background(), tp)
 	if err != nil || m == nil || m.Deleted {
 		return
 	}
 	for s, err := range writer.LiveSegments(context.Background(), m) {
 		if err != nil || s.Key == object {
-			w.fail("I5: an object that the manifest names is deleted: %s (%v)", object, err)
+			ti.fail("I5: an object that the manifest names is deleted: %s (%v)", object, err)
 		}
 	}
 }
@@ -233,43 +233,43 @@ func (s watchedStore) Delete(ctx context.Context, keys ...string) error {
 const failureTimeout = 30 * time.Minute
 
 // eventually waits for a condition.
-func (w *tier) eventually(what string, cond func() bool) {
-	w.t.Helper()
+func (ti *tier) eventually(what string, cond func() bool) {
+	ti.t.Helper()
 	for end := time.Now().Add(failureTimeout); !cond(); {
-		require.Truef(w.t, time.Now().Before(end), "still not after %v: %s; uploads %+v, sweeping %+v", failureTimeout, what, w.archive.Status(), w.sweep.Status())
+		require.Truef(ti.t, time.Now().Before(end), "still not after %v: %s; uploads %+v, sweeping %+v", failureTimeout, what, ti.archive.Status(), ti.sweep.Status())
 		time.Sleep(time.Second)
 		synctest.Wait()
 	}
-	if broken := w.broken.Load(); broken != nil {
-		w.t.Fatal(*broken)
+	if broken := ti.broken.Load(); broken != nil {
+		ti.t.Fatal(*broken)
 	}
 }
 
-func (w *tier) write(r *tiertest.Replica, segments int) {
+func (ti *tier) write(r *tiertest.Replica, segments int) {
 	for range segments {
-		w.written[r] = append(w.written[r], r.AddSegment(4, 100).Batches...)
+		ti.written[r] = append(ti.written[r], r.AddSegment(4, 100).Batches...)
 	}
 }
 
 // archived waits until everything written is remote.
-func (w *tier) archived(r *tiertest.Replica) {
-	w.t.Helper()
-	end := w.written[r][len(w.written[r])-1].NextOffset()
-	w.eventually(r.Name+" is archived", func() bool {
-		sum, _ := w.catalog.Summary(r.TP)
+func (ti *tier) archived(r *tiertest.Replica) {
+	ti.t.Helper()
+	end := ti.written[r][len(ti.written[r])-1].NextOffset()
+	ti.eventually(r.Name+" is archived", func() bool {
+		sum, _ := ti.catalog.Summary(r.TP)
 		return sum.RemoteEnd == end
 	})
 }
 
 // readBack reads the whole remote part: right bytes or a clean error, and in the
 // end right bytes.
-func (w *tier) readBack(r *tiertest.Replica) {
-	w.t.Helper()
-	sum, _ := w.catalog.Summary(r.TP)
+func (ti *tier) readBack(r *tiertest.Replica) {
+	ti.t.Helper()
+	sum, _ := ti.catalog.Summary(r.TP)
 	ctx := context.Background()
 	clean := func(err error) bool {
 		if err != nil && !errors.Is(err, partition.ErrRemote) {
-			w.fail("a read failed with %v", err)
+			ti.fail("a read failed with %v", err)
 		}
 		return err == nil
 	}
@@ -284,9 +284,9 @@ func (w *tier) readBack(r *tiertest.Replica) {
 		}
 		return got, ok
 	}
-	w.eventually(r.Name+" is read back", func() bool {
+	ti.eventually(r.Name+" is read back", func() bool {
 		for at < sum.RemoteEnd {
-			s, err := w.log.Read(ctx, r.TP, partition.RemoteRead{Offset: at, Bound: sum.RemoteEnd, MaxBytes: 700, MinOneBatch: true})
+			s, err := ti.log.Read(ctx, r.TP, partition.RemoteRead{Offset: at, Bound: sum.RemoteEnd, MaxBytes: 700, MinOneBatch: true})
 			if !clean(err) {
 				return false
 			}
@@ -295,103 +295,103 @@ func (w *tier) readBack(r *tiertest.Replica) {
 				return false // the connection to the client breaks off here
 			}
 			var want []byte
-			for _, b := range w.written[r] {
+			for _, b := range ti.written[r] {
 				if b.NextOffset() > at && b.NextOffset() <= s.NextOffset {
 					want = append(want, b.Batch...)
 				}
 			}
 			if !bytes.Equal(got, want) {
-				w.fail("I7: other bytes from offset %d", at)
+				ti.fail("I7: other bytes from offset %d", at)
 			}
 			at = s.NextOffset
 		}
 		return true
 	})
-	w.eventually(r.Name+" is looked up", func() bool {
-		_, _, err := w.log.OffsetForTimestamp(ctx, r.TP, r.Segments()[0].MaxTimestamp, sum.LogStart)
+	ti.eventually(r.Name+" is looked up", func() bool {
+		_, _, err := ti.log.OffsetForTimestamp(ctx, r.TP, r.Segments()[0].MaxTimestamp, sum.LogStart)
 		if !clean(err) {
 			return false
 		}
-		_, err = w.log.State(ctx, r.TP)
+		_, err = ti.log.State(ctx, r.TP)
 		return clean(err)
 	})
 }
 
 // life takes both topics through all that a tier does.
-func (w *tier) life() {
-	w.write(w.kept, 3)
-	w.write(w.deleted, 2)
-	w.start()
-	w.archived(w.kept)
-	w.archived(w.deleted)
-	w.readBack(w.kept)
-	w.readBack(w.deleted)
+func (ti *tier) life() {
+	ti.write(ti.kept, 3)
+	ti.write(ti.deleted, 2)
+	ti.start()
+	ti.archived(ti.kept)
+	ti.archived(ti.deleted)
+	ti.readBack(ti.kept)
+	ti.readBack(ti.deleted)
 	// The cache writes a file only for a range that is asked for again after a pause. Once its memory is freed, reads use the file.
 	time.Sleep(10 * time.Second)
-	w.readBack(w.kept)
+	ti.readBack(ti.kept)
 	time.Sleep(10 * time.Minute)
-	w.cache.Trim()
-	w.readBack(w.kept)
-	before, _ := w.catalog.Summary(w.kept.TP)
+	ti.cache.Trim()
+	ti.readBack(ti.kept)
+	before, _ := ti.catalog.Summary(ti.kept.TP)
 
 	// A leader that died while uploading.
-	location, _ := w.own.Location()
+	location, _ := ti.own.Location()
 	orphan := request.SegmentSpan{ID: cluster.NewSegmentID(), Base: before.RemoteEnd, End: before.RemoteEnd + 1, LeaderEpoch: 1, Location: location}
-	orphan.Key = manifest.Layout{Store: w.store.Location(), Location: location}.SegmentKey(w.kept.TP, orphan.Base, orphan.ID)
-	w.eventually("an upload is announced", func() bool {
-		start := request.StartSegment{Partition: w.kept.TP, LeaderEpoch: 1, Span: orphan, Deadline: time.Now().Add(2 * time.Minute)}
-		_, err := w.catalog.Submit(context.Background(), start)
+	orphan.Key = manifest.Layout{Store: ti.store.Location(), Location: location}.SegmentKey(ti.kept.TP, orphan.Base, orphan.ID)
+	ti.eventually("an upload is announced", func() bool {
+		start := request.StartSegment{Partition: ti.kept.TP, LeaderEpoch: 1, Span: orphan, Deadline: time.Now().Add(2 * time.Minute)}
+		_, err := ti.catalog.Submit(context.Background(), start)
 		return err == nil
 	})
-	_, err := w.objects.Put(context.Background(), orphan.Key, objstore.NewBytesBody([]byte("half")), objstore.PutOptions{})
-	require.NoError(w.t, err)
-	w.kept.SetLeader(2, true)
+	_, err := ti.objects.Put(context.Background(), orphan.Key, objstore.NewBytesBody([]byte("half")), objstore.PutOptions{})
+	require.NoError(ti.t, err)
+	ti.kept.SetLeader(2, true)
 
-	w.write(w.kept, 2)
-	w.kept.DropLocal(before.RemoteEnd)
-	keep := 3 * w.kept.Segments()[0].Bytes
-	w.kept.ChangeSettings(func(c *config.Topic) { c.RetentionBytes = keep })
-	w.gone.Store(true)
-	w.catalog.DeleteTopic(w.deleted.TP.Topic, "deleted", 1)
-	w.archived(w.kept)
-	w.eventually("retention and deletion are done", func() bool {
-		sum, _ := w.catalog.Summary(w.kept.TP)
-		return sum.LogStart > 0 && sum.DeadCount == 0 && sum.StartedCount == 0 && len(w.catalog.DeletedTopics()) == 0
+	ti.write(ti.kept, 2)
+	ti.kept.DropLocal(before.RemoteEnd)
+	keep := 3 * ti.kept.Segments()[0].Bytes
+	ti.kept.ChangeSettings(func(c *config.Topic) { c.RetentionBytes = keep })
+	ti.gone.Store(true)
+	ti.catalog.DeleteTopic(ti.deleted.TP.Topic, "deleted", 1)
+	ti.archived(ti.kept)
+	ti.eventually("retention and deletion are done", func() bool {
+		sum, _ := ti.catalog.Summary(ti.kept.TP)
+		return sum.LogStart > 0 && sum.DeadCount == 0 && sum.StartedCount == 0 && len(ti.catalog.DeletedTopics()) == 0
 	})
-	w.readBack(w.kept)
-	w.eventually("bucket, catalog and manifest say the same", w.inStep)
-	report, err := w.sweep.Scrub(context.Background())
+	ti.readBack(ti.kept)
+	ti.eventually("bucket, catalog and manifest say the same", ti.inStep)
+	report, err := ti.sweep.Scrub(context.Background())
 	if err == nil {
-		require.Zero(w.t, report.Missing+report.WrongSize+report.Orphans, "%+v", report)
+		require.Zero(ti.t, report.Missing+report.WrongSize+report.Orphans, "%+v", report)
 	}
 }
 
 // inStep compares what is in the store with catalog and manifest.
-func (w *tier) inStep() bool {
+func (ti *tier) inStep() bool {
 	ctx := context.Background()
-	location, _ := w.own.Location()
-	writer := manifest.Writer{Store: w.objects, Layout: manifest.Layout{Store: w.store.Location(), Location: location}}
+	location, _ := ti.own.Location()
+	writer := manifest.Writer{Store: ti.objects, Layout: manifest.Layout{Store: ti.store.Location(), Location: location}}
 	var live, named, stored []string
 	end := cluster.Offset(-1)
-	for s, err := range w.catalog.Live(w.kept.TP, 0) {
-		require.NoError(w.t, err)
-		require.True(w.t, end < 0 || s.Base == end, "I4: %d follows %d", s.Base, end)
+	for s, err := range ti.catalog.Live(ti.kept.TP, 0) {
+		require.NoError(ti.t, err)
+		require.True(ti.t, end < 0 || s.Base == end, "I4: %d follows %d", s.Base, end)
 		end = s.End
 		live = append(live, s.Key)
 	}
-	m, err := writer.Latest(ctx, w.kept.TP)
-	require.NoError(w.t, err)
+	m, err := writer.Latest(ctx, ti.kept.TP)
+	require.NoError(ti.t, err)
 	if m == nil {
 		return false
 	}
 	for s, err := range writer.LiveSegments(ctx, m) {
-		require.NoError(w.t, err)
+		require.NoError(ti.t, err)
 		named = append(named, s.Key)
 	}
 	others := 0
-	for info, err := range w.objects.List(ctx, "", "") {
-		require.NoError(w.t, err)
-		require.NotContains(w.t, info.Key, w.deleted.TP.Topic.String(), "of the deleted topic")
+	for info, err := range ti.objects.List(ctx, "", "") {
+		require.NoError(ti.t, err)
+		require.NotContains(ti.t, info.Key, ti.deleted.TP.Topic.String(), "of the deleted topic")
 		if strings.HasSuffix(info.Key, manifest.SegmentSuffix) {
 			stored = append(stored, info.Key)
 		} else {

@@ -38,11 +38,11 @@ func coverageOf(m *manifest.Manifest) manifestCoverage {
 }
 
 // omits reports whether an expired or replaced segment is absent from this manifest, and therefore from all later manifests.
-func (r manifestCoverage) omits(seg catalog.Segment) bool {
+func (m manifestCoverage) omits(seg catalog.Segment) bool {
 	if seg.State == catalog.Replaced {
-		return seg.Generation <= r.generation
+		return seg.Generation <= m.generation
 	}
-	return seg.End <= r.start
+	return seg.End <= m.start
 }
 
 // droppedRun is a run object (a stored list of segments) that no manifest with a version >= from refers to.

@@ -201,13 +201,13 @@ func (s *Sweeper) writeManifest(ctx context.Context, r Replica, epoch cluster.Le
 }
 
 // draftNext completes the header m from one view of the catalog. It returns nil if no manifest is to be written.
-func (p *manifestState) draftNext(
+func (s *manifestState) draftNext(
 	w manifest.Writer, previous manifest.Previous, m manifest.Manifest, sum catalog.Summary, segments catalog.Reader,
 ) (*manifest.Draft, error) {
 	if sum.Importing() {
 		return nil, nil
 	}
-	if err := checkCatalogNotBehind(p.latest, sum); err != nil {
+	if err := checkCatalogNotBehind(s.latest, sum); err != nil {
 		return nil, err
 	}
 	setOffsets(&m, sum)
@@ -218,19 +218,19 @@ func (p *manifestState) draftNext(
 		m.LiveStart = first.Base
 		break
 	}
-	if p.matches(m, sum) {
+	if s.matches(m, sum) {
 		return nil, nil
 	}
 	return w.Draft(previous, m, manifestEntriesOf(sum, segments))
 }
 
 // matches reports whether the latest manifest already matches m.
-func (p *manifestState) matches(m manifest.Manifest, sum catalog.Summary) bool {
-	l := p.latest
+func (s *manifestState) matches(m manifest.Manifest, sum catalog.Summary) bool {
+	l := s.latest
 	if l == nil || l.LeaderEpoch != m.LeaderEpoch {
 		return false
 	}
-	was := &p.summary
+	was := &s.summary
 	sameTopic := l.TopicName == m.TopicName && l.PartitionCount == m.PartitionCount && maps.Equal(l.Configs, m.Configs)
 	sameOffsets := l.LiveStart == m.LiveStart && was.LogStart == sum.LogStart && was.RemoteEnd == sum.RemoteEnd
 	sameSize := was.LiveCount == sum.LiveCount && was.LiveBytes == sum.LiveBytes

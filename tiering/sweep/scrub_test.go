@@ -17,9 +17,9 @@ import (
 // listedEarlier lists a store as it was before its segments were uploaded.
 type listedEarlier struct{ objstore.Store }
 
-func (s listedEarlier) List(ctx context.Context, prefix, after string) iter.Seq2[objstore.Info, error] {
+func (l listedEarlier) List(ctx context.Context, prefix, after string) iter.Seq2[objstore.Info, error] {
 	return func(yield func(objstore.Info, error) bool) {
-		for info, err := range s.Store.List(ctx, prefix, after) {
+		for info, err := range l.Store.List(ctx, prefix, after) {
 			if !strings.HasSuffix(info.Key, ".seg") && !yield(info, err) {
 				return
 			}

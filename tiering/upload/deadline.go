@@ -12,21 +12,21 @@ const timeoutDoublingsMax = 4
 type AdaptiveTimeout struct{ doublings int }
 
 // Scale returns the timeout for the next upload, given the configured remote.upload.deadline.ms.
-func (s *AdaptiveTimeout) Scale(deadline time.Duration) time.Duration {
-	return max(deadline, deadline<<s.doublings)
+func (a *AdaptiveTimeout) Scale(deadline time.Duration) time.Duration {
+	return max(deadline, deadline<<a.doublings)
 }
 
 // Failed doubles the timeout after ErrSlow.
-func (s *AdaptiveTimeout) Failed(err error) {
+func (a *AdaptiveTimeout) Failed(err error) {
 	if errors.Is(err, ErrSlow) {
-		s.doublings = min(s.doublings+1, timeoutDoublingsMax)
+		a.doublings = min(a.doublings+1, timeoutDoublingsMax)
 	}
 }
 
 // Succeeded undoes one doubling of the timeout if an upload took less than a quarter of its allowed time.
-func (s *AdaptiveTimeout) Succeeded(took, allowed time.Duration) {
-	if s.doublings > 0 && took < allowed/4 {
-		s.doublings--
+func (a *AdaptiveTimeout) Succeeded(took, allowed time.Duration) {
+	if a.doublings > 0 && took < allowed/4 {
+		a.doublings--
 	}
 }
 

@@ -36,16 +36,16 @@ func problemOf(err error) Problem {
 	return ""
 }
 
-func (r *verification) checkSegment(ctx context.Context, store objstore.Store, tp cluster.TopicPartition, s catalog.Segment) ([]Finding, error) {
+func (ve *verification) checkSegment(ctx context.Context, store objstore.Store, tp cluster.TopicPartition, s catalog.Segment) ([]Finding, error) {
 	failure := readSegment(ctx, store, s)
 	if failure == nil {
 		return nil, nil
 	}
-	if err := r.CatchUp(ctx); err != nil { // only a segment that is still live counts as bad (Y1)
+	if err := ve.CatchUp(ctx); err != nil { // only a segment that is still live counts as bad (Y1)
 		return nil, fmt.Errorf("no controller confirms the catalog: %w", err)
 	}
-	now, found, err := r.Catalog.Find(tp, s.ID)
-	if _, exists := r.Image().TopicByID(tp.Topic); err != nil || !exists || !found || now.State != catalog.Live {
+	now, found, err := ve.Catalog.Find(tp, s.ID)
+	if _, exists := ve.Image().TopicByID(tp.Topic); err != nil || !exists || !found || now.State != catalog.Live {
 		return nil, err
 	}
 	problem, detail := problemOf(failure), fmt.Sprintf("offsets %d to %d", s.Base, s.End-1)
@@ -57,7 +57,7 @@ func (r *verification) checkSegment(ctx context.Context, store objstore.Store, t
 	} else if problem != Missing {
 		detail += "; " + failure.Error()
 	}
-	f := r.finding(s.Key, problem, detail)
+	f := ve.finding(s.Key, problem, detail)
 	f.of, f.segment = tp, s.ID
 	return []Finding{f}, nil
 }
@@ -82,13 +82,13 @@ func readSegment(ctx context.Context, store objstore.Store, s catalog.Segment) e
 
 // checkMetadataObject verifies a manifest, a run (an object with part of a manifest's entries) or a backup object. A missing
 // object is not reported, because a newer object may have replaced it. The keys in listed are known to exist.
-func (r *verification) checkMetadataObject(
+func (ve *verification) checkMetadataObject(
 	ctx context.Context, store objstore.Store, key string, listed map[string]int64,
 ) ([]Finding, error) {
 	var m *manifest.Manifest
 	data, err := objstore.ReadAll(ctx, store, key, metadataObjectBytesMax)
-	_, kind, _ := r.layout.ParseKey(key)
-	switch name, _ := backup.ParseKey(r.layout, key); {
+	_, kind, _ := ve.layout.ParseKey(key)
+	switch name, _ := backup.ParseKey(ve.layout, key); {
 	case errors.Is(err, objstore.ErrRange):
 		err = &manifest.CorruptError{Key: key, Reason: "the object is empty"}
 	case err != nil:
@@ -103,27 +103,27 @@ func (r *verification) checkMetadataObject(
 	}
 	switch problem := problemOf(err); {
 	case err == nil && m != nil:
-		return r.checkManifestRuns(ctx, key, m, listed)
+		return ve.checkManifestRuns(ctx, key, m, listed)
 	case problem == Missing:
 		return nil, nil
 	case problem != "":
-		return []Finding{r.finding(key, problem, err.Error())}, nil
+		return []Finding{ve.finding(key, problem, err.Error())}, nil
 	}
 	return nil, err
 }
 
 // checkManifestRuns reports the run objects that manifest m refers to but that are missing from the store. It reports nothing
 // unless m is the partition's latest manifest.
-func (r *verification) checkManifestRuns(
+func (ve *verification) checkManifestRuns(
 	ctx context.Context, key string, m *manifest.Manifest, listed map[string]int64,
 ) (bad []Finding, _ error) {
 	for _, ref := range m.Runs {
-		runKey := r.layout.Relocate(ref.Key)
+		runKey := ve.layout.Relocate(ref.Key)
 		if _, exists := listed[runKey]; exists {
 			continue
 		}
-		if _, err := r.Store.Head(ctx, runKey); errors.Is(err, objstore.ErrNotFound) {
-			bad = append(bad, r.finding(runKey, Missing, "the latest manifest names it"))
+		if _, err := ve.Store.Head(ctx, runKey); errors.Is(err, objstore.ErrNotFound) {
+			bad = append(bad, ve.finding(runKey, Missing, "the latest manifest names it"))
 		} else if err != nil {
 			return nil, err
 		}
@@ -131,8 +131,8 @@ func (r *verification) checkManifestRuns(
 	if len(bad) == 0 {
 		return nil, nil
 	}
-	stored, err := manifest.Writer{Store: r.Store, Layout: r.layout}.List(ctx, m.Partition)
-	if _, exists := r.Image().TopicByID(m.Partition.Topic); !exists || len(stored) == 0 || stored[len(stored)-1].Key != key {
+	stored, err := manifest.Writer{Store: ve.Store, Layout: ve.layout}.List(ctx, m.Partition)
+	if _, exists := ve.Image().TopicByID(m.Partition.Topic); !exists || len(stored) == 0 || stored[len(stored)-1].Key != key {
 		return nil, err
 	}
 	return bad, err

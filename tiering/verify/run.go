@@ -49,141 +49,141 @@ type verification struct {
 	progress Progress
 }
 
-func (r *verification) update(change func(*Progress)) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.progress.Moves++
-	change(&r.progress)
+func (ve *verification) update(change func(*Progress)) {
+	ve.mu.Lock()
+	defer ve.mu.Unlock()
+	ve.progress.Moves++
+	change(&ve.progress)
 }
 
-func (r *verification) verify(ctx context.Context) (err error) {
-	if r.BytesPerSecond > 0 {
-		r.limit.SetRate(float64(r.BytesPerSecond))
+func (ve *verification) verify(ctx context.Context) (err error) {
+	if ve.BytesPerSecond > 0 {
+		ve.limit.SetRate(float64(ve.BytesPerSecond))
 	}
-	if err := r.CatchUp(ctx); err != nil {
+	if err := ve.CatchUp(ctx); err != nil {
 		return fmt.Errorf("no controller confirms the catalog: %w", err)
 	}
-	if r.layout, err = r.Layout(ctx); err != nil {
+	if ve.layout, err = ve.Layout(ctx); err != nil {
 		return err
 	}
-	r.names = map[cluster.TopicID]string{}
-	for _, t := range r.Topics {
-		r.names[t.ID] = t.Name
+	ve.names = map[cluster.TopicID]string{}
+	for _, t := range ve.Topics {
+		ve.names[t.ID] = t.Name
 	}
-	partitions := slices.DeleteFunc(slices.Collect(r.Catalog.Partitions()), func(tp cluster.TopicPartition) bool { return r.names[tp.Topic] == "" })
+	partitions := slices.DeleteFunc(slices.Collect(ve.Catalog.Partitions()), func(tp cluster.TopicPartition) bool { return ve.names[tp.Topic] == "" })
 	for _, tp := range partitions {
-		sum, _ := r.Catalog.Summary(tp)
-		r.update(func(p *Progress) { p.TotalBytes += sum.LiveBytes })
+		sum, _ := ve.Catalog.Summary(tp)
+		ve.update(func(p *Progress) { p.TotalBytes += sum.LiveBytes })
 	}
 	readers, ctx := errgroup.WithContext(ctx)
 	readers.SetLimit(concurrentObjectReadsMax)
-	err = r.checkListing(ctx, readers, partitions)
+	err = ve.checkListing(ctx, readers, partitions)
 	if err == nil {
-		err = r.checkSegments(ctx, readers, partitions)
+		err = ve.checkSegments(ctx, readers, partitions)
 	}
 	return cmp.Or(readers.Wait(), err)
 }
 
 // checkListing lists the store, and records the unknown objects. After each partition it has that partition's
 // manifests and runs read, and likewise the backup objects.
-func (r *verification) checkListing(
+func (ve *verification) checkListing(
 	ctx context.Context, readers *errgroup.Group, partitions []cluster.TopicPartition,
 ) error {
-	prefixes := []string{r.layout.Root()}
-	if !r.WholeStore {
+	prefixes := []string{ve.layout.Root()}
+	if !ve.WholeStore {
 		prefixes = nil
 		for _, tp := range partitions {
-			prefixes = append(prefixes, r.layout.PartitionPrefix(tp))
+			prefixes = append(prefixes, ve.layout.PartitionPrefix(tp))
 		}
 	}
 	var current cluster.TopicPartition
 	sizes := map[string]int64{}
-	_, err := r.Sweeper.CompareStoreWithCatalog(ctx, r.layout, prefixes, func(info objstore.Info, named bool) {
+	_, err := ve.Sweeper.CompareStoreWithCatalog(ctx, ve.layout, prefixes, func(info objstore.Info, named bool) {
 		var bytes int64
-		tp, kind, _ := r.layout.ParseKey(info.Key)
+		tp, kind, _ := ve.layout.ParseKey(info.Key)
 		if tp != current {
-			r.checkMetadataObjects(ctx, readers, sizes)
+			ve.checkMetadataObjects(ctx, readers, sizes)
 			current = tp
 			sizes = map[string]int64{}
 		}
-		switch _, isBackup := backup.ParseKey(r.layout, info.Key); {
+		switch _, isBackup := backup.ParseKey(ve.layout, info.Key); {
 		case isBackup || named && kind != manifest.SegmentObject:
 			sizes[info.Key], bytes = info.Bytes, info.Bytes
 		case !named:
-			r.recordUnknownObject(ctx, info.Key)
+			ve.recordUnknownObject(ctx, info.Key)
 		}
-		r.update(func(p *Progress) { p.TotalBytes += bytes })
+		ve.update(func(p *Progress) { p.TotalBytes += bytes })
 	})
 	if err == nil {
-		r.checkMetadataObjects(ctx, readers, sizes)
+		ve.checkMetadataObjects(ctx, readers, sizes)
 	}
 	return err
 }
 
-func (r *verification) checkMetadataObjects(ctx context.Context, readers *errgroup.Group, sizes map[string]int64) {
+func (ve *verification) checkMetadataObjects(ctx context.Context, readers *errgroup.Group, sizes map[string]int64) {
 	for key, bytes := range sizes {
-		r.startCheck(readers, bytes, func(store objstore.Store) ([]Finding, error) {
-			return r.checkMetadataObject(ctx, store, key, sizes)
+		ve.startCheck(readers, bytes, func(store objstore.Store) ([]Finding, error) {
+			return ve.checkMetadataObject(ctx, store, key, sizes)
 		})
 	}
 }
 
 // recordUnknownObject reports an object that is not in the catalog, unless it was added to the catalog or deleted from the
 // store during the listing.
-func (r *verification) recordUnknownObject(ctx context.Context, key string) {
-	tp, _, _ := r.layout.ParseKey(key)
+func (ve *verification) recordUnknownObject(ctx context.Context, key string) {
+	tp, _, _ := ve.layout.ParseKey(key)
 	if id, ok := segmentID(key); ok {
-		if s, found, _ := r.Catalog.Find(tp, id); found && s.Key == key {
+		if s, found, _ := ve.Catalog.Find(tp, id); found && s.Key == key {
 			return
 		}
 	}
-	if len(r.progress.Unknown) < findingsPerResponse { // only this goroutine changes the list
-		if _, err := r.Store.Head(ctx, key); errors.Is(err, objstore.ErrNotFound) {
+	if len(ve.progress.Unknown) < findingsPerResponse { // only this goroutine changes the list
+		if _, err := ve.Store.Head(ctx, key); errors.Is(err, objstore.ErrNotFound) {
 			return
 		}
 	}
-	r.update(func(p *Progress) {
+	ve.update(func(p *Progress) {
 		p.UnknownObjects++
 		if len(p.Unknown) < findingsPerResponse {
-			p.Unknown = append(p.Unknown, r.finding(key, Unknown, ""))
+			p.Unknown = append(p.Unknown, ve.finding(key, Unknown, ""))
 		}
 	})
 }
 
-func (r *verification) finding(key string, problem Problem, detail string) Finding {
+func (ve *verification) finding(key string, problem Problem, detail string) Finding {
 	f := Finding{Key: key, Problem: problem, Detail: detail}
-	tp, _, ok := r.layout.ParseKey(key)
+	tp, _, ok := ve.layout.ParseKey(key)
 	if ok {
 		f.of = tp
 	}
-	if name := r.names[f.of.Topic]; name != "" {
+	if name := ve.names[f.of.Topic]; name != "" {
 		f.Topic, f.Partition = name, &tp.Partition
 	}
 	return f
 }
 
-func (r *verification) checkSegments(
+func (ve *verification) checkSegments(
 	ctx context.Context, readers *errgroup.Group, partitions []cluster.TopicPartition,
 ) error {
 	began := time.Now()
 	knownBad := map[string]bool{}
-	for _, o := range r.Remote.BadObjects() {
+	for _, o := range ve.Remote.BadObjects() {
 		knownBad[o.Key] = true
 	}
 	for _, tp := range partitions {
-		err := r.forEachLiveSegment(tp, func(s catalog.Segment) error {
-			if r.NewerThan > 0 && began.Sub(writtenAt(s)) > r.NewerThan {
-				r.update(func(p *Progress) {
+		err := ve.forEachLiveSegment(tp, func(s catalog.Segment) error {
+			if ve.NewerThan > 0 && began.Sub(writtenAt(s)) > ve.NewerThan {
+				ve.update(func(p *Progress) {
 					p.Skipped++
 					p.TotalBytes -= s.Object.ObjectBytes
 				})
 				return ctx.Err()
 			}
 			if knownBad[s.Key] {
-				r.reread = append(r.reread, s.Key)
+				ve.reread = append(ve.reread, s.Key)
 			}
-			r.startCheck(readers, s.Object.ObjectBytes, func(store objstore.Store) ([]Finding, error) {
-				return r.checkSegment(ctx, store, tp, s)
+			ve.startCheck(readers, s.Object.ObjectBytes, func(store objstore.Store) ([]Finding, error) {
+				return ve.checkSegment(ctx, store, tp, s)
 			})
 			return ctx.Err()
 		})
@@ -204,11 +204,11 @@ func writtenAt(s catalog.Segment) time.Time {
 
 // forEachLiveSegment calls visit for each live segment below the present remote end offset, so that uploads cannot
 // keep it going. No catalog iterator is open during the calls.
-func (r *verification) forEachLiveSegment(tp cluster.TopicPartition, visit func(catalog.Segment) error) error {
-	sum, _ := r.Catalog.Summary(tp)
+func (ve *verification) forEachLiveSegment(tp cluster.TopicPartition, visit func(catalog.Segment) error) error {
+	sum, _ := ve.Catalog.Summary(tp)
 	for from := cluster.Offset(0); ; {
 		var page []catalog.Segment
-		for s, err := range r.Catalog.Live(tp, from) {
+		for s, err := range ve.Catalog.Live(tp, from) {
 			if err != nil {
 				return err
 			}
@@ -230,17 +230,17 @@ func (r *verification) forEachLiveSegment(tp cluster.TopicPartition, visit func(
 }
 
 // startCheck waits for a free reader, and has it check one object of the given size.
-func (r *verification) startCheck(
+func (ve *verification) startCheck(
 	readers *errgroup.Group, bytes int64, check func(objstore.Store) ([]Finding, error),
 ) {
 	readers.Go(func() error {
-		store := &throttledStore{Store: r.Store, run: r, uncounted: bytes}
+		store := &throttledStore{Store: ve.Store, run: ve, uncounted: bytes}
 		bad, err := check(store)
 		for _, f := range bad {
-			r.Remote.RecordFinding(f.toRemoteFinding())
+			ve.Remote.RecordFinding(f.toRemoteFinding())
 		}
 		if err == nil {
-			r.update(func(p *Progress) {
+			ve.update(func(p *Progress) {
 				p.Objects++
 				p.Bytes += store.uncounted
 				p.Bad = append(p.Bad, bad...)

@@ -32,19 +32,19 @@ func (f Finding) toRemoteFinding() remotelog.Finding {
 }
 
 // result returns the verification's findings for broadcast. Unless complete is true, the result clears no earlier findings.
-func (r *verification) result(complete bool) (v remotelog.VerifyResult) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, f := range r.progress.Bad[:min(len(r.progress.Bad), remotelog.MaxBadObjects)] {
+func (ve *verification) result(complete bool) (v remotelog.VerifyResult) {
+	ve.mu.Lock()
+	defer ve.mu.Unlock()
+	for _, f := range ve.progress.Bad[:min(len(ve.progress.Bad), remotelog.MaxBadObjects)] {
 		v.Bad = append(v.Bad, f.toRemoteFinding())
 	}
-	if complete && r.progress.Skipped > 0 { // the findings of skipped objects must stay
-		v.Keys = r.reread
+	if complete && ve.progress.Skipped > 0 { // the findings of skipped objects must stay
+		v.Keys = ve.reread
 		return v
 	}
-	v.WholeStore = complete && r.WholeStore
-	if complete && !r.WholeStore {
-		for _, t := range r.Topics {
+	v.WholeStore = complete && ve.WholeStore
+	if complete && !ve.WholeStore {
+		for _, t := range ve.Topics {
 			v.Topics = append(v.Topics, t.ID)
 		}
 	}
@@ -114,26 +114,26 @@ func (s *Service) clearOwnFinding(f remotelog.Finding, began time.Time) {
 }
 
 // recheck reads the object of a finding again, with the checks of a verification.
-func (r *verification) recheck(ctx context.Context, f remotelog.Finding) (bad []Finding, err error) {
-	if r.layout, err = r.Layout(ctx); err != nil {
+func (ve *verification) recheck(ctx context.Context, f remotelog.Finding) (bad []Finding, err error) {
+	if ve.layout, err = ve.Layout(ctx); err != nil {
 		return nil, err
 	}
-	store := &throttledStore{Store: r.Store, run: r}
+	store := &throttledStore{Store: ve.Store, run: ve}
 	if f.Segment != (cluster.SegmentID{}) {
-		segment, found, err := r.Catalog.Find(f.Partition, f.Segment)
+		segment, found, err := ve.Catalog.Find(f.Partition, f.Segment)
 		if !found {
 			return nil, err
 		}
-		return r.checkSegment(ctx, store, f.Partition, segment)
+		return ve.checkSegment(ctx, store, f.Partition, segment)
 	}
-	bad, err = r.checkMetadataObject(ctx, store, f.Key, nil)
-	if _, kind, _ := r.layout.ParseKey(f.Key); err != nil || len(bad) > 0 || kind != manifest.RunObject {
+	bad, err = ve.checkMetadataObject(ctx, store, f.Key, nil)
+	if _, kind, _ := ve.layout.ParseKey(f.Key); err != nil || len(bad) > 0 || kind != manifest.RunObject {
 		return bad, err
 	}
 	// Only the latest manifest tells whether a run object is missing.
-	stored, err := manifest.Writer{Store: r.Store, Layout: r.layout}.List(ctx, f.Partition)
+	stored, err := manifest.Writer{Store: ve.Store, Layout: ve.layout}.List(ctx, f.Partition)
 	if err != nil || len(stored) == 0 {
 		return nil, err
 	}
-	return r.checkMetadataObject(ctx, store, stored[len(stored)-1].Key, nil)
+	return ve.checkMetadataObject(ctx, store, stored[len(stored)-1].Key, nil)
 }

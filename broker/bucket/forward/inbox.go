@@ -34,48 +34,48 @@ func (f *Forwarder) newInbox(ctx context.Context, receiver cluster.BrokerID) *le
 	return &leaderInbox{f: f, ctx: ctx, receiver: receiver, last: map[cluster.TopicPartition]*produceProgress{}, streams: map[uint64]*produceProgress{}}
 }
 
-func (x *leaderInbox) serve(in *varint.Reader, reply func(ordered.BodyAppender)) {
+func (l *leaderInbox) serve(in *varint.Reader, reply func(ordered.BodyAppender)) {
 	switch in.Byte() {
 	case kindAppend:
 		p := readForwardedProduce(in)
 		if !in.Failed() {
-			x.startProduce(p, func(results []Result) { reply(func(b []byte) []byte { return appendResults(b, results) }) })
+			l.startProduce(p, func(results []Result) { reply(func(b []byte) []byte { return appendResults(b, results) }) })
 		}
 	case kindPrefetch:
 		span := bundle.ReadSpan(in)
 		if !in.Failed() {
-			x.f.cfg.Bundles.Prefetch(span)
+			l.f.cfg.Bundles.Prefetch(span)
 		}
 	case kindRecords:
-		batches := x.f.unansweredBatches(in.Uint(), x.receiver)
-		reply(func(b []byte) []byte { return x.f.appendRecords(b, batches, x.receiver) })
+		batches := l.f.unansweredBatches(in.Uint(), l.receiver)
+		reply(func(b []byte) []byte { return l.f.appendRecords(b, batches, l.receiver) })
 	default:
 		in.Fail("an unknown kind of call")
 	}
 }
 
 // startProduce serves a forwarded produce without blocking. answer gets nil if nothing was appended.
-func (x *leaderInbox) startProduce(p *forwardedProduce, answer func([]Result)) {
+func (l *leaderInbox) startProduce(p *forwardedProduce, answer func([]Result)) {
 	t := &produceProgress{loaded: make(chan struct{}), appended: make(chan struct{}), answered: make(chan struct{})}
-	x.mu.Lock()
-	defer x.mu.Unlock()
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	var before []*produceProgress
 	for _, b := range p.Batches {
-		if last := x.last[b.TP]; last != nil && last != t {
+		if last := l.last[b.TP]; last != nil && last != t {
 			before = append(before, last)
 		}
-		x.last[b.TP], t.partitions = t, append(t.partitions, b.TP)
+		l.last[b.TP], t.partitions = t, append(t.partitions, b.TP)
 	}
-	inStream := x.streams[p.stream]
-	x.streams[p.stream] = t
+	inStream := l.streams[p.stream]
+	l.streams[p.stream] = t
 	if inStream != nil {
 		t.session = inStream.session
 	} else {
-		t.session = x.f.sessions()
+		t.session = l.f.sessions()
 	}
-	x.f.workers.Go(func() {
-		defer x.finishProduce(p.stream, t)
-		whole := x.receiver == x.f.cfg.Self || x.download(p) || x.fetchRecordsFromForwarder(p)
+	l.f.workers.Go(func() {
+		defer l.finishProduce(p.stream, t)
+		whole := l.receiver == l.f.cfg.Self || l.download(p) || l.fetchRecordsFromForwarder(p)
 		for _, earlier := range before {
 			<-earlier.loaded
 		}
@@ -84,8 +84,8 @@ func (x *leaderInbox) startProduce(p *forwardedProduce, answer func([]Result)) {
 			<-inStream.appended
 		}
 		await := func() []Result { return nil }
-		if whole && x.ctx.Err() == nil {
-			await = t.session.Append(x.ctx, x.receiver, p.Write)
+		if whole && l.ctx.Err() == nil {
+			await = t.session.Append(l.ctx, l.receiver, p.Write)
 		}
 		p.Batches = nil
 		close(t.appended)
@@ -96,33 +96,33 @@ func (x *leaderInbox) startProduce(p *forwardedProduce, answer func([]Result)) {
 	})
 }
 
-func (x *leaderInbox) finishProduce(stream uint64, t *produceProgress) {
+func (l *leaderInbox) finishProduce(stream uint64, t *produceProgress) {
 	close(t.answered)
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if x.streams[stream] == t {
-		delete(x.streams, stream)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.streams[stream] == t {
+		delete(l.streams, stream)
 	}
 	for _, tp := range t.partitions {
-		if x.last[tp] == t {
-			delete(x.last, tp)
+		if l.last[tp] == t {
+			delete(l.last, tp)
 		}
 	}
 }
 
 // download reads a forwarded produce's records from their bundle in the object store, and reports whether it succeeded.
-func (x *leaderInbox) download(p *forwardedProduce) bool {
+func (l *leaderInbox) download(p *forwardedProduce) bool {
 	for i := range p.Batches {
 		b := &p.Batches[i]
 		if b.Bundled.Spans == nil {
 			continue
 		}
-		ref, ok := b.Bundled.RefForBroker(x.f.cfg.Self)
+		ref, ok := b.Bundled.RefForBroker(l.f.cfg.Self)
 		if !ok {
 			return false
 		}
 		var err error
-		if b.Records, err = x.f.cfg.Bundles.Read(x.ctx, nil, ref); err != nil {
+		if b.Records, err = l.f.cfg.Bundles.Read(l.ctx, nil, ref); err != nil {
 			return false
 		}
 	}
@@ -130,9 +130,9 @@ func (x *leaderInbox) download(p *forwardedProduce) bool {
 }
 
 // fetchRecordsFromForwarder fetches a forwarded produce's records from the forwarding broker instead of the object store.
-func (x *leaderInbox) fetchRecordsFromForwarder(p *forwardedProduce) bool {
+func (l *leaderInbox) fetchRecordsFromForwarder(p *forwardedProduce) bool {
 	got := make(chan [][]byte, 1)
-	if x.f.peerStreams.Call(x.ctx, x.receiver, func(b []byte) []byte { return varint.Uint(append(b, kindRecords), p.number) }, ordered.Callbacks{
+	if l.f.peerStreams.Call(l.ctx, l.receiver, func(b []byte) []byte { return varint.Uint(append(b, kindRecords), p.number) }, ordered.Callbacks{
 		Fail: func() { got <- nil },
 		Reply: func(in *varint.Reader) bool {
 			records := make([][]byte, in.Count(1))
@@ -148,7 +148,7 @@ func (x *leaderInbox) fetchRecordsFromForwarder(p *forwardedProduce) bool {
 	var records [][]byte
 	select {
 	case records = <-got:
-	case <-x.ctx.Done():
+	case <-l.ctx.Done():
 	}
 	if len(records) != len(p.Batches) {
 		return false
@@ -158,7 +158,7 @@ func (x *leaderInbox) fetchRecordsFromForwarder(p *forwardedProduce) bool {
 			if b.Records = records[i]; bundle.Checksum(b.Records) != b.Bundled.CRC {
 				return false
 			}
-			x.f.metrics.direct.WithLabelValues(causeGetFailed).Add(float64(len(b.Records)))
+			l.f.metrics.direct.WithLabelValues(causeGetFailed).Add(float64(len(b.Records)))
 		}
 	}
 	return true

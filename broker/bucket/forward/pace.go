@@ -72,37 +72,37 @@ type rateSample struct {
 	fullBatches int
 }
 
-func (m *rateSample) rate() float64 { return float64(m.records) / m.lasted.Seconds() }
+func (r *rateSample) rate() float64 { return float64(r.records) / r.lasted.Seconds() }
 
-func (m *rateSample) mostlyAtInFlightLimit() bool { return m.blocked > m.lasted*2/3 }
+func (r *rateSample) mostlyAtInFlightLimit() bool { return r.blocked > r.lasted*2/3 }
 
 // recordResponses updates the in-flight statistics after n requests have been answered.
-func (p *routeChooser) recordResponses(now time.Time, n int) {
-	if p.inFlight == p.period.window {
-		p.period.blocked += now.Sub(p.changed)
+func (r *routeChooser) recordResponses(now time.Time, n int) {
+	if r.inFlight == r.period.window {
+		r.period.blocked += now.Sub(r.changed)
 	}
-	p.inFlight, p.changed = p.inFlight-n, now
+	r.inFlight, r.changed = r.inFlight-n, now
 }
 
 // recordRequest adds a request to the current sample, and returns whether it goes through the object store or bypasses it.
-func (p *routeChooser) recordRequest(now time.Time, s RequestSize) route {
-	m := &p.period
+func (r *routeChooser) recordRequest(now time.Time, s RequestSize) route {
+	m := &r.period
 	if m.began.IsZero() {
 		m.began = now
-		p.changed = now
-		p.nextTrial = now.Add(trialEvery)
-		p.leastAge = now.Sub(s.Timestamp)
+		r.changed = now
+		r.nextTrial = now.Add(trialEvery)
+		r.leastAge = now.Sub(s.Timestamp)
 	}
-	p.recordResponses(now, 0)
+	r.recordResponses(now, 0)
 	m.lasted = now.Sub(m.began)
-	if p.samplePeriodIsOver() {
-		p.route, *m = p.nextRoute(now, now.Sub(s.Timestamp)), rateSample{began: now}
-		if p.route != routeStore {
-			m.window = p.stored.window
+	if r.samplePeriodIsOver() {
+		r.route, *m = r.nextRoute(now, now.Sub(s.Timestamp)), rateSample{began: now}
+		if r.route != routeStore {
+			m.window = r.stored.window
 		}
 	}
-	if p.inFlight++; p.inFlight > m.window {
-		m.window, m.blocked = p.inFlight, 0
+	if r.inFlight++; r.inFlight > m.window {
+		m.window, m.blocked = r.inFlight, 0
 	}
 	m.fullBatches++
 	if m.lastBatch+s.LargestBatch <= m.largestBatch {
@@ -113,13 +113,13 @@ func (p *routeChooser) recordRequest(now time.Time, s RequestSize) route {
 	}
 	m.requests, m.records = m.requests+1, m.records+s.Records
 	m.largestBatch, m.lastBatch = max(m.largestBatch, s.LargestBatch), s.LargestBatch
-	return p.route
+	return r.route
 }
 
-func (p *routeChooser) samplePeriodIsOver() bool {
-	switch m := &p.period; p.route {
+func (r *routeChooser) samplePeriodIsOver() bool {
+	switch m := &r.period; r.route {
 	case routeDirectTrial:
-		return m.lasted >= p.stored.lasted || p.directIsFaster()
+		return m.lasted >= r.stored.lasted || r.directIsFaster()
 	case routeDirect:
 		return m.lasted >= directPeriod
 	default:
@@ -127,36 +127,36 @@ func (p *routeChooser) samplePeriodIsOver() bool {
 	}
 }
 
-func (p *routeChooser) directIsFaster() bool {
-	return p.period.records > gainToGoDirect*p.stored.records
+func (r *routeChooser) directIsFaster() bool {
+	return r.period.records > gainToGoDirect*r.stored.records
 }
 
 // nextRoute returns the route of the next period.
-func (p *routeChooser) nextRoute(now time.Time, recordAge time.Duration) route {
-	m := &p.period
-	if p.route == routeStore {
-		if recordAge < p.leastAge || !m.mostlyAtInFlightLimit() {
-			p.leastAge, p.triedBacklog = recordAge, 0
+func (r *routeChooser) nextRoute(now time.Time, recordAge time.Duration) route {
+	m := &r.period
+	if r.route == routeStore {
+		if recordAge < r.leastAge || !m.mostlyAtInFlightLimit() {
+			r.leastAge, r.triedBacklog = recordAge, 0
 		}
-		p.stored, p.backlog = *m, recordAge-p.leastAge
+		r.stored, r.backlog = *m, recordAge-r.leastAge
 	}
 	switch {
-	case p.backlog <= backlogMax && float64(m.largeBytes/m.requests*p.stored.requests) >= tunedBytesPerSecond*p.stored.lasted.Seconds():
+	case r.backlog <= backlogMax && float64(m.largeBytes/m.requests*r.stored.requests) >= tunedBytesPerSecond*r.stored.lasted.Seconds():
 		// Use the store: with requests this large, the producer gets enough throughput despite the store's latency.
-	case p.route == routeStore:
-		suspect := m.fullBatches > m.window && m.rate() > growthToTryAgain*p.quietRate || p.backlog > max(backlogMin, 2*p.triedBacklog)
-		if m.mostlyAtInFlightLimit() && (suspect || !now.Before(p.nextTrial)) {
+	case r.route == routeStore:
+		suspect := m.fullBatches > m.window && m.rate() > growthToTryAgain*r.quietRate || r.backlog > max(backlogMin, 2*r.triedBacklog)
+		if m.mostlyAtInFlightLimit() && (suspect || !now.Before(r.nextTrial)) {
 			return routeDirectTrial
 		}
-	case p.route == routeDirectTrial && p.directIsFaster(), p.route == routeDirect && m.rate() > gainToStayDirect*p.stored.rate():
-		p.quietRate = 0
+	case r.route == routeDirectTrial && r.directIsFaster(), r.route == routeDirect && m.rate() > gainToStayDirect*r.stored.rate():
+		r.quietRate = 0
 		return routeDirect
 	case m.mostlyAtInFlightLimit(): // blocked even without the store: the leader is slow, so the sample is inconclusive
-		return p.route
-	case p.route == routeDirectTrial:
-		p.quietRate = p.stored.rate()
-		p.nextTrial = now.Add(trialEvery)
-		p.triedBacklog = p.backlog
+		return r.route
+	case r.route == routeDirectTrial:
+		r.quietRate = r.stored.rate()
+		r.nextTrial = now.Add(trialEvery)
+		r.triedBacklog = r.backlog
 	}
 	return routeStore
 }

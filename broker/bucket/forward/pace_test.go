@@ -25,7 +25,7 @@ const javaBuffer = 32_000
 func steady(n int) func(int) int { return func(int) int { return n } }
 
 // run plays five minutes. A bundle closes each 250 ms and takes storeMs more; a direct write takes 2 ms.
-func (c producer) run(seed uint64, storeMs, bufferRecords int) (directShare float64, longestWait time.Duration, last route) {
+func (pr producer) run(seed uint64, storeMs, bufferRecords int) (directShare float64, longestWait time.Duration, last route) {
 	var (
 		p               routeChooser
 		buffer, answers []int // the times of unsent records, and of the coming answers
@@ -34,14 +34,14 @@ func (c producer) run(seed uint64, storeMs, bufferRecords int) (directShare floa
 	random := rand.New(rand.NewPCG(seed, 0))
 	for ms := range 300_000 {
 		now := time.UnixMilli(int64(ms))
-		for range min((c.perSecond(ms/1000)+random.IntN(1000))/1000, bufferRecords-len(buffer)) {
+		for range min((pr.perSecond(ms/1000)+random.IntN(1000))/1000, bufferRecords-len(buffer)) {
 			buffer = append(buffer, ms)
 		}
 		for ; len(answers) > 0 && answers[0] <= ms; answers = answers[1:] {
 			p.recordResponses(now, 1)
 		}
-		for len(answers) < c.window && len(buffer) > 0 && (len(buffer) >= c.batchRecords || ms-buffer[0] >= c.lingerMs) {
-			n, answer := min(len(buffer), c.batchRecords), (ms/250+1)*250+storeMs
+		for len(answers) < pr.window && len(buffer) > 0 && (len(buffer) >= pr.batchRecords || ms-buffer[0] >= pr.lingerMs) {
+			n, answer := min(len(buffer), pr.batchRecords), (ms/250+1)*250+storeMs
 			if last = p.recordRequest(now, RequestSize{n, 1000 * n, 1000 * n, traffic.IsLargeBatch(1000*n, n), time.UnixMilli(int64(buffer[n-1])).Add(time.Hour)}); last != routeStore {
 				direct, answer = direct+n, ms+2
 			}

@@ -60,9 +60,9 @@ func (f *Forwarder) Open(connCtx context.Context) *Stream {
 
 // Submit queues w for forwarding and takes ownership of it. w must have at least one batch. Submit blocks while the write buffer
 // is full, and fails only if the connection closes meanwhile.
-func (l *Stream) Submit(w Write, size RequestSize) (*PendingWrite, error) {
-	f, img := l.f, l.f.cfg.Image()
-	p := &PendingWrite{stream: l, write: w, items: make([]pendingBatch, len(w.Batches)), left: len(w.Batches), done: make(chan struct{})}
+func (s *Stream) Submit(w Write, size RequestSize) (*PendingWrite, error) {
+	f, img := s.f, s.f.cfg.Image()
+	p := &PendingWrite{stream: s, write: w, items: make([]pendingBatch, len(w.Batches)), left: len(w.Batches), done: make(chan struct{})}
 	p.write.Batches = nil
 	for i, b := range w.Batches {
 		p.items[i] = pendingBatch{Batch: b, of: p, leader: cluster.NoBroker}
@@ -73,7 +73,7 @@ func (l *Stream) Submit(w Write, size RequestSize) (*PendingWrite, error) {
 	}
 	if p.bytes = min(p.bytes, f.maxPendingWriteBytes()); !f.memory.TryAcquire(p.bytes) {
 		f.cfg.LimitHit(LimitBuffer)
-		if err := f.memory.Acquire(l.ctx, p.bytes); err != nil {
+		if err := f.memory.Acquire(s.ctx, p.bytes); err != nil {
 			return nil, err
 		}
 	}
@@ -83,13 +83,13 @@ func (l *Stream) Submit(w Write, size RequestSize) (*PendingWrite, error) {
 	defer f.mu.Unlock()
 	p.deadline, p.timer = time.Now().Add(wait), time.AfterFunc(wait, p.expire)
 	for i := range p.items {
-		l.open[p.items[i].TP] = append(l.open[p.items[i].TP], &p.items[i])
+		s.open[p.items[i].TP] = append(s.open[p.items[i].TP], &p.items[i])
 	}
 	way := routeStore
 	if f.cfg.Settings.Adaptive && w.Acks != 0 {
-		way = l.pace.recordRequest(time.Now(), size)
+		way = s.pace.recordRequest(time.Now(), size)
 		p.requests = 1
-		l.newest = p
+		s.newest = p
 	}
 	if way == routeStore {
 		f.addToGroupLocked(p, writable)
@@ -104,28 +104,28 @@ func (l *Stream) Submit(w Write, size RequestSize) (*PendingWrite, error) {
 
 // CountUnforwarded adds a Produce request that has no forwarded batches to the connection's throughput sample. It counts because
 // responses are sent in order, so the store's latency delays this request too.
-func (l *Stream) CountUnforwarded(size RequestSize) {
-	l.f.mu.Lock()
-	defer l.f.mu.Unlock()
+func (s *Stream) CountUnforwarded(size RequestSize) {
+	s.f.mu.Lock()
+	defer s.f.mu.Unlock()
 	now := time.Now()
-	l.pace.recordRequest(now, size)
-	if l.newest != nil {
-		l.newest.requests++
+	s.pace.recordRequest(now, size)
+	if s.newest != nil {
+		s.newest.requests++
 	} else {
-		l.pace.recordResponses(now, 1)
+		s.pace.recordResponses(now, 1)
 	}
 }
 
 // WaitForPendingBatches blocks until all of the stream's forwarded batches for tp have been answered. Call it before appending to tp directly, to
 // preserve the connection's write order (B4). On a nil Stream it returns at once.
-func (l *Stream) WaitForPendingBatches(tp cluster.TopicPartition) {
-	for l != nil {
-		l.f.mu.Lock()
+func (s *Stream) WaitForPendingBatches(tp cluster.TopicPartition) {
+	for s != nil {
+		s.f.mu.Lock()
 		var done chan struct{}
-		if open := l.open[tp]; len(open) > 0 {
+		if open := s.open[tp]; len(open) > 0 {
 			done = open[0].of.done
 		}
-		l.f.mu.Unlock()
+		s.f.mu.Unlock()
 		if done == nil {
 			return
 		}
@@ -134,10 +134,10 @@ func (l *Stream) WaitForPendingBatches(tp cluster.TopicPartition) {
 }
 
 // AcksZeroFailed reports whether a write with acks=0 has failed.
-func (l *Stream) AcksZeroFailed() bool {
-	l.f.mu.Lock()
-	defer l.f.mu.Unlock()
-	return l.lost
+func (s *Stream) AcksZeroFailed() bool {
+	s.f.mu.Lock()
+	defer s.f.mu.Unlock()
+	return s.lost
 }
 
 // LatencyBypassBytes returns the bytes that bypass the store because its latency was slowing their connection.
@@ -159,36 +159,36 @@ func (p *PendingWrite) expire() {
 
 // wouldOvertakeEarlierBatch reports whether an earlier batch of the same connection and partition is still pending at a different
 // leader. Sending this batch now could then reorder the two.
-func (it *pendingBatch) wouldOvertakeEarlierBatch(leader cluster.BrokerID) bool {
-	first := it.of.stream.open[it.TP][0]
+func (b *pendingBatch) wouldOvertakeEarlierBatch(leader cluster.BrokerID) bool {
+	first := b.of.stream.open[b.TP][0]
 	return first.leader != cluster.NoBroker && first.leader != leader
 }
 
 // finishLocked sets the batch's result, unless it is already set. If the batch failed, the connection's unsent batches for the
 // same partition fail too, to preserve order (B4). Batches submitted afterwards are unaffected.
-func (it *pendingBatch) finishLocked(r Result) {
-	if it.finished {
+func (b *pendingBatch) finishLocked(r Result) {
+	if b.finished {
 		return
 	}
-	l := it.of.stream
-	at := slices.Index(l.open[it.TP], it)
-	it.setResultLocked(r)
-	for _, later := range l.open[it.TP][at+1:] {
+	l := b.of.stream
+	at := slices.Index(l.open[b.TP], b)
+	b.setResultLocked(r)
+	for _, later := range l.open[b.TP][at+1:] {
 		if r.failed() && later.leader == cluster.NoBroker {
 			later.setResultLocked(Result{Err: ErrNoLeader})
 		}
 	}
-	if l.open[it.TP] = slices.DeleteFunc(l.open[it.TP], func(o *pendingBatch) bool { return o.finished }); len(l.open[it.TP]) == 0 {
-		delete(l.open, it.TP)
+	if l.open[b.TP] = slices.DeleteFunc(l.open[b.TP], func(o *pendingBatch) bool { return o.finished }); len(l.open[b.TP]) == 0 {
+		delete(l.open, b.TP)
 	}
 }
 
-func (it *pendingBatch) setResultLocked(r Result) {
-	p, f := it.of, it.of.stream.f
-	it.result = r
-	it.finished = true
-	it.Records = nil
-	delete(f.sent, it.produceNumber)
+func (b *pendingBatch) setResultLocked(r Result) {
+	p, f := b.of, b.of.stream.f
+	b.result = r
+	b.finished = true
+	b.Records = nil
+	delete(f.sent, b.produceNumber)
 	p.stream.lost = p.stream.lost || p.write.Acks == 0 && r.failed()
 	if p.left--; p.left == 0 {
 		p.timer.Stop()

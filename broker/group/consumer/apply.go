@@ -83,15 +83,15 @@ type groupUpdate struct {
 }
 
 // putRecord appends a record and applies it. A nil v is a tombstone.
-func (e *groupUpdate) putRecord(k recordType, name string, v recordValue) {
-	e.fx.Records = append(e.fx.Records, e.Record(k, name, v))
-	e.apply(k, name, v)
+func (g *groupUpdate) putRecord(k recordType, name string, v recordValue) {
+	g.fx.Records = append(g.fx.Records, g.Record(k, name, v))
+	g.apply(k, name, v)
 }
 
 // reply answers a request.
-func (e *groupUpdate) reply(r group.Reply) group.Effects {
-	e.fx.Replies = append(e.fx.Replies, r)
-	return e.fx
+func (g *groupUpdate) reply(r group.Reply) group.Effects {
+	g.fx.Replies = append(g.fx.Replies, r)
+	return g.fx
 }
 
 // Load rebuilds a group from the latest record of each key, in any order. Every member gets a full session timeout. It returns

@@ -33,18 +33,18 @@ func (g *Group) Join(now time.Time, env Env, req group.JoinRequest) group.Effect
 	return e.reply(group.Reply{Token: req.Token, Err: err, Join: &resp})
 }
 
-func (e *groupUpdate) join(id string, req group.JoinRequest) (group.JoinResponse, error) {
-	said, err := e.checkJoin(id, req)
+func (g *groupUpdate) join(id string, req group.JoinRequest) (group.JoinResponse, error) {
+	said, err := g.checkJoin(id, req)
 	if err != nil {
 		return group.JoinResponse{}, err
 	}
-	m, err := e.joiningMember(id, req)
+	m, err := g.joiningMember(id, req)
 	if err != nil {
 		return group.JoinResponse{}, err
 	}
 	// Reject a removed member that still reports owned partitions, since other members may own them by now. The error makes it
 	// revoke all partitions and rejoin.
-	known := e.Members[m.ID] == m
+	known := g.Members[m.ID] == m
 	if !known && len(said.owned) > 0 || m.MustRejoin(said.owned) {
 		return group.JoinResponse{}, fmt.Errorf("%w: %q, and it is to have nothing", group.ErrUnknownMember, id)
 	}
@@ -65,21 +65,21 @@ func (e *groupUpdate) join(id string, req group.JoinRequest) (group.JoinResponse
 	}
 	was := m.speaksClassic()
 	if m.instanceID() != "" && m.ID != id {
-		m = e.replaceStaticMember(m, strings.Clone(id))
+		m = g.replaceStaticMember(m, strings.Clone(id))
 	}
-	m, subscribed := e.updateMember(m, about)
-	if known && !was && e.mayDowngrade(nil) {
+	m, subscribed := g.updateMember(m, about)
+	if known && !was && g.mayDowngrade(nil) {
 		// This was the last KIP-848 member. If the downgrade fails, the group keeps
 		// its protocol.
-		if resp, err := e.joinAndDowngrade(m, said, subscribed); err == nil {
+		if resp, err := g.joinAndDowngrade(m, said, subscribed); err == nil {
 			return resp, nil
 		}
 	}
-	e.updateTargetAssignment()
-	e.reconcile(m, said.owned, subscribed)
+	g.updateTargetAssignment()
+	g.reconcile(m, said.owned, subscribed)
 	m.Join, m.Rebalance = time.Time{}, time.Time{}
-	m.Session = e.ArmDeadline(e.now.Add(m.classic.sessionTimeout))
-	m.Sync = e.ArmDeadline(e.now.Add(max(m.rebalanceTimeout, 0)))
+	m.Session = g.ArmDeadline(g.now.Add(m.classic.sessionTimeout))
+	m.Sync = g.ArmDeadline(g.now.Add(max(m.rebalanceTimeout, 0)))
 	return m.joinResponse(), nil
 }
 
@@ -92,19 +92,19 @@ func (m *member) joinResponse() group.JoinResponse {
 
 // joinAndDowngrade handles a join that leaves no KIP-848 member. It downgrades the group
 // to a classic one.
-func (e *groupUpdate) joinAndDowngrade(m *member, subscription classicSubscription, subscriptionChanged bool) (group.JoinResponse, error) {
-	if e.Target.Epoch == e.Epoch {
-		e.reconcile(m, subscription.owned, subscriptionChanged)
+func (g *groupUpdate) joinAndDowngrade(m *member, subscription classicSubscription, subscriptionChanged bool) (group.JoinResponse, error) {
+	if g.Target.Epoch == g.Epoch {
+		g.reconcile(m, subscription.owned, subscriptionChanged)
 	}
 	// No rebalance is needed if every member has its target assignment.
-	resp, again := m.joinResponse(), e.State() != group.Stable
-	return resp, e.downgrade(nil, again)
+	resp, again := m.joinResponse(), g.State() != group.Stable
+	return resp, g.downgrade(nil, again)
 }
 
 // checkJoin runs the checks common to all joins and decodes the embedded
 // subscription.
-func (e *groupUpdate) checkJoin(id string, req group.JoinRequest) (classicSubscription, error) {
-	c := e.Config
+func (g *groupUpdate) checkJoin(id string, req group.JoinRequest) (classicSubscription, error) {
+	c := g.Config
 	if c.Migration == MigrationDisabled {
 		return classicSubscription{}, fmt.Errorf("%w: the group's members speak the consumer protocol, and may not change it", group.ErrInconsistentProtocol)
 	}
@@ -114,14 +114,14 @@ func (e *groupUpdate) checkJoin(id string, req group.JoinRequest) (classicSubscr
 	if id == "" {
 		return classicSubscription{}, fmt.Errorf("%w: a member id is missing", group.ErrInvalidRequest)
 	}
-	if err := e.CheckSize(e.Config.MaxSize, id, req.InstanceID); err != nil {
+	if err := g.CheckSize(g.Config.MaxSize, id, req.InstanceID); err != nil {
 		return classicSubscription{}, err
 	}
-	common := func(p group.Protocol) bool { return e.classicProtocols[p.Name] == e.classicMembers }
+	common := func(p group.Protocol) bool { return g.classicProtocols[p.Name] == g.classicMembers }
 	if req.ProtocolType != group.ConsumerProtocol || !slices.ContainsFunc(req.Protocols, common) {
 		return classicSubscription{}, fmt.Errorf("%w: none that the members have", group.ErrInconsistentProtocol)
 	}
-	said, err := readClassicSubscription(e.Topics, req.Protocols)
+	said, err := readClassicSubscription(g.Topics, req.Protocols)
 	if err != nil {
 		return classicSubscription{}, err
 	}
@@ -133,14 +133,14 @@ func (e *groupUpdate) checkJoin(id string, req group.JoinRequest) (classicSubscr
 
 // joiningMember returns the member that rejoins, the static member that is replaced, or a new
 // member that is not in the group yet.
-func (e *groupUpdate) joiningMember(id string, req group.JoinRequest) (*member, error) {
+func (g *groupUpdate) joiningMember(id string, req group.JoinRequest) (*member, error) {
 	if req.InstanceID == "" {
-		if m := e.Members[id]; m != nil {
+		if m := g.Members[id]; m != nil {
 			return m, nil
 		}
 		return newMember(strings.Clone(id)), nil
 	}
-	static := e.Members[e.Instances[req.InstanceID]]
+	static := g.Members[g.Instances[req.InstanceID]]
 	switch {
 	case static == nil && req.MemberID == "":
 		return newMember(strings.Clone(id)), nil
@@ -183,8 +183,8 @@ func (g *Group) Sync(now time.Time, env Env, req group.SyncRequest) group.Effect
 }
 
 // validateClassicMember looks up and validates the member that sent a classic-protocol request.
-func (e *groupUpdate) validateClassicMember(memberID, instanceID string, generation int32) (*member, error) {
-	m, err := e.FindMember(memberID, instanceID, false)
+func (g *groupUpdate) validateClassicMember(memberID, instanceID string, generation int32) (*member, error) {
+	m, err := g.FindMember(memberID, instanceID, false)
 	switch {
 	case err != nil:
 		return nil, err
@@ -197,9 +197,9 @@ func (e *groupUpdate) validateClassicMember(memberID, instanceID string, generat
 }
 
 // startRejoinTimer starts the rejoin timer of a member, unless it is running.
-func (e *groupUpdate) startRejoinTimer(m *member) {
+func (g *groupUpdate) startRejoinTimer(m *member) {
 	if m.Join.IsZero() {
-		m.Join = e.ArmDeadline(e.now.Add(max(m.rebalanceTimeout, 0)))
+		m.Join = g.ArmDeadline(g.now.Add(max(m.rebalanceTimeout, 0)))
 	}
 }
 
@@ -223,10 +223,10 @@ func (g *Group) HeartbeatClassic(now time.Time, env Env, req group.HeartbeatRequ
 }
 
 // awaitsUnreleasedPartitions reports whether other members still own partitions in m's target assignment.
-func (e *groupUpdate) awaitsUnreleasedPartitions(m *member) bool {
-	for topic, partitions := range e.Targets[m.ID] {
+func (g *groupUpdate) awaitsUnreleasedPartitions(m *member) bool {
+	for topic, partitions := range g.Targets[m.ID] {
 		for _, p := range partitions {
-			if !m.Assigned.Has(topic, p) && e.Holders[topic][p] != "" {
+			if !m.Assigned.Has(topic, p) && g.Holders[topic][p] != "" {
 				return true
 			}
 		}

@@ -65,34 +65,34 @@ func checkHeartbeat(c Config, req group.ConsumerHeartbeatRequest) error {
 	return nil
 }
 
-func (e *groupUpdate) heartbeat(req group.ConsumerHeartbeatRequest) (group.ConsumerHeartbeatResponse, error) {
-	old, err := e.ResolveSender(roster.HeartbeatSender{MemberID: req.MemberID, InstanceID: req.InstanceID, Epoch: req.MemberEpoch, Owned: req.Owned},
-		e.Config.MaxSize, (*member).speaksClassic)
+func (g *groupUpdate) heartbeat(req group.ConsumerHeartbeatRequest) (group.ConsumerHeartbeatResponse, error) {
+	old, err := g.ResolveSender(roster.HeartbeatSender{MemberID: req.MemberID, InstanceID: req.InstanceID, Epoch: req.MemberEpoch, Owned: req.Owned},
+		g.Config.MaxSize, (*member).speaksClassic)
 	if err != nil {
 		return group.ConsumerHeartbeatResponse{}, err
 	}
 	about := updatedMetadata(old, req)
-	if err := e.checkRegex(stringOrEmpty(about.regex)); err != nil {
+	if err := g.checkRegex(stringOrEmpty(about.regex)); err != nil {
 		return group.ConsumerHeartbeatResponse{}, err
 	}
 	m := old
-	if req.InstanceID != "" && req.MemberEpoch == group.JoinEpoch && e.Members[e.Instances[req.InstanceID]] == old {
-		m = e.replaceStaticMember(old, strings.Clone(req.MemberID))
+	if req.InstanceID != "" && req.MemberEpoch == group.JoinEpoch && g.Members[g.Instances[req.InstanceID]] == old {
+		m = g.replaceStaticMember(old, strings.Clone(req.MemberID))
 	}
 	// Check before updating the member, so that a regex it unsubscribes from still counts as recently refreshed.
-	had, mayMatch := m.Assigned, e.mayRefreshRegexes()
-	m, subscribed := e.updateMember(m, about)
-	e.updateTargetAssignment()
-	e.reconcile(m, req.Owned, subscribed)
-	m.Session = e.ArmDeadline(e.now.Add(e.Config.SessionTimeout))
+	had, mayMatch := m.Assigned, g.mayRefreshRegexes()
+	m, subscribed := g.updateMember(m, about)
+	g.updateTargetAssignment()
+	g.reconcile(m, req.Owned, subscribed)
+	m.Session = g.ArmDeadline(g.now.Add(g.Config.SessionTimeout))
 	m.Join, m.Sync = time.Time{}, time.Time{}
-	resp := group.ConsumerHeartbeatResponse{MemberID: m.ID, MemberEpoch: m.Epoch, HeartbeatInterval: e.Config.HeartbeatInterval}
+	resp := group.ConsumerHeartbeatResponse{MemberID: m.ID, MemberEpoch: m.Epoch, HeartbeatInterval: g.Config.HeartbeatInterval}
 	full := req.RebalanceTimeout >= 0 && (req.SubscribedTopics != nil || req.SubscribedRegex != nil) && req.Owned != nil
 	if req.MemberEpoch == group.JoinEpoch || full || !had.Equal(m.Assigned) {
 		resp.HasAssignment, resp.Assignment = true, m.Assigned.Assignment().List()
 	}
 	if mayMatch {
-		e.refreshRegexes(req.Hidden)
+		g.refreshRegexes(req.Hidden)
 	}
 	return resp, nil
 }
@@ -179,57 +179,57 @@ func (c *classicMember) equal(d *classicMember) bool {
 }
 
 // replaceStaticMember gives a static member's target and partitions to a new member id.
-func (e *groupUpdate) replaceStaticMember(old *member, id string) *member {
-	return e.ReplaceStaticMember(e.putRecord, old, id, old.memberValue)
+func (g *groupUpdate) replaceStaticMember(old *member, id string) *member {
+	return g.ReplaceStaticMember(g.putRecord, old, id, old.memberValue)
 }
 
 // updateMember records a member's settings and subscription, and bumps the group epoch if the change affects the target
 // assignment. A new regex bumps the epoch only once it is resolved.
-func (e *groupUpdate) updateMember(m *member, metadata memberValue) (_ *member, subscriptionChanged bool) {
+func (g *groupUpdate) updateMember(m *member, metadata memberValue) (_ *member, subscriptionChanged bool) {
 	old := m.memberValue
 	changed := false
-	first := e.Empty()
-	if e.Members[m.ID] == nil || !metadata.equal(old) {
-		assignor := e.preferredAssignor(e.Config)
-		e.putRecord(recordMemberMetadata, m.ID, metadata.clone())
-		m = e.Members[m.ID]
-		changed = assignor != e.preferredAssignor(e.Config)
+	first := g.Empty()
+	if g.Members[m.ID] == nil || !metadata.equal(old) {
+		assignor := g.preferredAssignor(g.Config)
+		g.putRecord(recordMemberMetadata, m.ID, metadata.clone())
+		m = g.Members[m.ID]
+		changed = assignor != g.preferredAssignor(g.Config)
 	}
 	newNames, newRegex := !slices.Equal(old.topics, metadata.topics), stringOrEmpty(old.regex) != stringOrEmpty(metadata.regex)
-	_, matched := e.regexes[stringOrEmpty(metadata.regex)]
-	e.dropRegex(stringOrEmpty(old.regex))
-	e.bumpEpoch(changed || newNames || newRegex && (matched || stringOrEmpty(metadata.regex) == ""))
-	if first && e.Epoch == roster.FirstEpoch {
+	_, matched := g.regexes[stringOrEmpty(metadata.regex)]
+	g.dropRegex(stringOrEmpty(old.regex))
+	g.bumpEpoch(changed || newNames || newRegex && (matched || stringOrEmpty(metadata.regex) == ""))
+	if first && g.Epoch == roster.FirstEpoch {
 		// Write the group's metadata record, because the coordinator looks up stored groups by it.
-		e.putRecord(recordGroupMetadata, "", groupValue{Epoch: e.Epoch, Hash: e.Hash})
+		g.putRecord(recordGroupMetadata, "", groupValue{Epoch: g.Epoch, Hash: g.Hash})
 	}
 	return m, newNames || newRegex
 }
 
 // bumpEpoch raises the group epoch if force is set, or if the subscribed topics have changed during this epoch.
-func (e *groupUpdate) bumpEpoch(force bool) {
-	if e.BumpEpoch(e.putRecord, force, e.Topics, e.topicNames()) && e.partitionsRecord {
-		e.putRecord(recordPartitionMetadata, "", nil)
+func (g *groupUpdate) bumpEpoch(force bool) {
+	if g.BumpEpoch(g.putRecord, force, g.Topics, g.topicNames()) && g.partitionsRecord {
+		g.putRecord(recordPartitionMetadata, "", nil)
 	}
 }
 
 // updateTargetAssignment computes a new target assignment if the group epoch is ahead of it and the
 // assignment interval has passed.
-func (e *groupUpdate) updateTargetAssignment() {
-	if !e.NeedsNewTargetAssignment(e.now, e.Config.AssignmentInterval) {
+func (g *groupUpdate) updateTargetAssignment() {
+	if !g.NeedsNewTargetAssignment(g.now, g.Config.AssignmentInterval) {
 		return
 	}
-	ids := sortedKeys(e.Members)
-	topics := roster.CacheTopics(e.Topics)
+	ids := sortedKeys(g.Members)
+	topics := roster.CacheTopics(g.Topics)
 	subscribers := make([]subscriber, len(ids))
 	partitions := map[cluster.TopicID]int32{}
 	for i, id := range ids {
-		m := e.Members[id]
-		s := subscriber{id: id, instance: m.instanceID(), current: e.Targets[id]}
-		if i > 0 && m.sameSubscription(e.Members[ids[i-1]]) {
+		m := g.Members[id]
+		s := subscriber{id: id, instance: m.instanceID(), current: g.Targets[id]}
+		if i > 0 && m.sameSubscription(g.Members[ids[i-1]]) {
 			s.topics = subscribers[i-1].topics
 		} else {
-			s.topics = e.subscription(topics, m)
+			s.topics = g.subscription(topics, m)
 		}
 		for _, topic := range s.topics {
 			t, _ := topics.TopicByID(topic)
@@ -237,19 +237,19 @@ func (e *groupUpdate) updateTargetAssignment() {
 		}
 		subscribers[i] = s
 	}
-	e.SetTargetAssignments(e.putRecord, e.now, ids, assign(e.preferredAssignor(e.Config), subscribers, partitions))
+	g.SetTargetAssignments(g.putRecord, g.now, ids, assign(g.preferredAssignor(g.Config), subscribers, partitions))
 }
 
 // reconcile moves a member towards its target assignment. owned lists the partitions that the member says it owns.
-func (e *groupUpdate) reconcile(m *member, owned []group.TopicPartitions, subscriptionChanged bool) {
+func (g *groupUpdate) reconcile(m *member, owned []group.TopicPartitions, subscriptionChanged bool) {
 	var topics roster.Topics // made on first use: most heartbeats need none
 	reads := func(topic cluster.TopicID) bool {
 		if topics == nil {
-			topics = roster.CacheTopics(e.Topics)
+			topics = roster.CacheTopics(g.Topics)
 		}
-		return e.subscribesTo(topics, m, topic)
+		return g.subscribesTo(topics, m, topic)
 	}
-	if e.Reconcile(e.putRecord, m, owned, subscriptionChanged, reads) {
-		e.startRevocationTimer(e.now, m)
+	if g.Reconcile(g.putRecord, m, owned, subscriptionChanged, reads) {
+		g.startRevocationTimer(g.now, m)
 	}
 }

@@ -8,39 +8,39 @@ import (
 
 // leave handles a leaving member's heartbeat. A static member that will return keeps its
 // partitions until its session expires.
-func (e *groupUpdate) leave(req group.ConsumerHeartbeatRequest) (group.ConsumerHeartbeatResponse, error) {
+func (g *groupUpdate) leave(req group.ConsumerHeartbeatRequest) (group.ConsumerHeartbeatResponse, error) {
 	resp := group.ConsumerHeartbeatResponse{MemberID: req.MemberID, MemberEpoch: req.MemberEpoch}
-	m, err := e.FindMember(req.MemberID, req.InstanceID, false)
+	m, err := g.FindMember(req.MemberID, req.InstanceID, false)
 	if err != nil {
 		return resp, err
 	}
 	if req.MemberEpoch == group.LeaveEpoch {
-		e.removeMembers(m)
+		g.removeMembers(m)
 		return resp, nil
 	}
-	e.putRecord(recordCurrentAssignment, m.ID, m.AssignmentAfterStaticLeave())
+	g.putRecord(recordCurrentAssignment, m.ID, m.AssignmentAfterStaticLeave())
 	return resp, nil
 }
 
 // removeMembers removes members, and then raises the group epoch or downgrades the group to a classic one.
-func (e *groupUpdate) removeMembers(gone ...*member) {
+func (g *groupUpdate) removeMembers(gone ...*member) {
 	if len(gone) == 0 {
 		return
 	}
-	if e.mayDowngrade(gone) && e.downgrade(gone, true) == nil {
+	if g.mayDowngrade(gone) && g.downgrade(gone, true) == nil {
 		return
 	}
 	var expressions []string
 	for _, m := range gone {
 		expressions = append(expressions, m.subscribedRegex())
-		e.DeleteMember(e.putRecord, m)
+		g.DeleteMember(g.putRecord, m)
 	}
 	for _, expression := range sortedUniqueNames(expressions) {
-		e.dropRegex(expression)
+		g.dropRegex(expression)
 	}
-	e.bumpEpoch(true)
-	if e.Empty() {
-		e.putRecord(recordTargetAssignmentMetadata, "", targetAssignmentMetadataValue{Epoch: e.Epoch})
+	g.bumpEpoch(true)
+	if g.Empty() {
+		g.putRecord(recordTargetAssignmentMetadata, "", targetAssignmentMetadataValue{Epoch: g.Epoch})
 	}
 }
 
@@ -65,11 +65,11 @@ func (g *Group) Delete() (group.Effects, error) {
 
 // writeTombstones writes tombstones for all of the group's records. Member records come
 // first, as replay requires.
-func (e *groupUpdate) writeTombstones() {
-	e.WriteTombstones(e.putRecord)
-	for _, expression := range sortedKeys(e.regexes) {
-		e.putRecord(recordResolvedRegex, expression, nil)
+func (g *groupUpdate) writeTombstones() {
+	g.WriteTombstones(g.putRecord)
+	for _, expression := range sortedKeys(g.regexes) {
+		g.putRecord(recordResolvedRegex, expression, nil)
 	}
-	e.putRecord(recordPartitionMetadata, "", nil)
-	e.putRecord(recordGroupMetadata, "", nil)
+	g.putRecord(recordPartitionMetadata, "", nil)
+	g.putRecord(recordGroupMetadata, "", nil)
 }

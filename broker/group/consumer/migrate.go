@@ -28,42 +28,42 @@ func UpgradeFromClassic(now time.Time, env Env, old *classic.Group, req group.Co
 	return e.Group, fx
 }
 
-func (e *groupUpdate) upgrade(old *classic.Group, req group.ConsumerHeartbeatRequest) (group.ConsumerHeartbeatResponse, error) {
+func (g *groupUpdate) upgrade(old *classic.Group, req group.ConsumerHeartbeatRequest) (group.ConsumerHeartbeatResponse, error) {
 	none := group.ConsumerHeartbeatResponse{}
-	if err := checkHeartbeat(e.Config, req); err != nil {
+	if err := checkHeartbeat(g.Config, req); err != nil {
 		return none, err
 	}
 	if req.MemberEpoch != group.JoinEpoch {
-		return none, fmt.Errorf("%w: %q is a classic group", group.ErrGroupIDNotFound, e.ID())
+		return none, fmt.Errorf("%w: %q is a classic group", group.ErrGroupIDNotFound, g.ID())
 	}
-	if err := old.CheckUpgradeToConsumerGroup(e.Config.MaxSize); err != nil {
+	if err := old.CheckUpgradeToConsumerGroup(g.Config.MaxSize); err != nil {
 		return none, err
 	}
 	if old.State() != group.Empty {
-		if !e.Config.Migration.allowsUpgrade() {
-			return none, fmt.Errorf("%w: the members of %q speak the classic protocol, and may not change it", group.ErrGroupIDNotFound, e.ID())
+		if !g.Config.Migration.allowsUpgrade() {
+			return none, fmt.Errorf("%w: the members of %q speak the classic protocol, and may not change it", group.ErrGroupIDNotFound, g.ID())
 		}
-		if err := e.importClassicMembers(old); err != nil {
+		if err := g.importClassicMembers(old); err != nil {
 			return none, err
 		}
 	}
-	return e.heartbeat(req)
+	return g.heartbeat(req)
 }
 
 // importClassicMembers imports the members of a classic group with their assignments. The
 // generation becomes their epoch. Errors: ErrGroupIDNotFound.
-func (e *groupUpdate) importClassicMembers(old *classic.Group) error {
+func (g *groupUpdate) importClassicMembers(old *classic.Group) error {
 	generation := max(old.Generation(), 0)
 	members := old.Members()
 	assigned := make([]assignment, len(members))
 	seen := map[topicPartition]bool{}
 	for i, m := range members {
-		a, err := readClassicAssignment(e.Topics, m.Assignment)
+		a, err := readClassicAssignment(g.Topics, m.Assignment)
 		if err != nil {
 			return fmt.Errorf("member %q: %w", m.MemberID, err)
 		}
 		if at, ok := findOverlap(seen, a); ok {
-			t, _ := e.Topics.TopicByID(at.topic)
+			t, _ := g.Topics.TopicByID(at.topic)
 			return fmt.Errorf("%w: %s-%d is assigned to two members", group.ErrGroupIDNotFound, t.Name, at.partition)
 		}
 		assigned[i] = a
@@ -74,7 +74,7 @@ func (e *groupUpdate) importClassicMembers(old *classic.Group) error {
 		if chosen := m.Metadata(old.Protocol()); chosen != nil {
 			protocols = []group.Protocol{{Name: old.Protocol(), Metadata: chosen}}
 		}
-		said, err := readClassicSubscription(e.Topics, protocols)
+		said, err := readClassicSubscription(g.Topics, protocols)
 		if err != nil {
 			return fmt.Errorf("%w: member %q: %v", group.ErrGroupIDNotFound, m.MemberID, err)
 		}
@@ -83,40 +83,40 @@ func (e *groupUpdate) importClassicMembers(old *classic.Group) error {
 			topics: said.topics, regex: new(string), rebalanceTimeout: m.RebalanceTimeout,
 			classic: &classicMember{sessionTimeout: m.SessionTimeout, protocols: m.Protocols},
 		}
-		e.putRecord(recordMemberMetadata, m.MemberID, about.clone())
+		g.putRecord(recordMemberMetadata, m.MemberID, about.clone())
 	}
-	e.putRecord(recordGroupMetadata, "", groupValue{Epoch: generation, Hash: roster.HashTopics(e.Topics, e.topicNames())})
+	g.putRecord(recordGroupMetadata, "", groupValue{Epoch: generation, Hash: roster.HashTopics(g.Topics, g.topicNames())})
 	for i, m := range members {
-		e.putRecord(recordMemberTargetAssignment, m.MemberID, targetMemberValue{Partitions: assigned[i]})
+		g.putRecord(recordMemberTargetAssignment, m.MemberID, targetMemberValue{Partitions: assigned[i]})
 	}
-	e.putRecord(recordTargetAssignmentMetadata, "", targetAssignmentMetadataValue{Epoch: generation})
+	g.putRecord(recordTargetAssignmentMetadata, "", targetAssignmentMetadataValue{Epoch: generation})
 	for i, m := range members {
-		e.putRecord(recordCurrentAssignment, m.MemberID, currentAssignmentValue{
+		g.putRecord(recordCurrentAssignment, m.MemberID, currentAssignmentValue{
 			Epoch: generation, Previous: generation, Assigned: assignedAtEpoch(assigned[i], generation), Revoking: partitionEpochs{},
 		})
-		e.Members[m.MemberID].Session = e.ArmDeadline(e.now.Add(m.SessionTimeout))
+		g.Members[m.MemberID].Session = g.ArmDeadline(g.now.Add(m.SessionTimeout))
 	}
 	return nil
 }
 
 // mayDowngrade reports whether the group can become a classic group after the leaving members are removed: at least one member
 // remains, all remaining members use the classic protocol, and the policy allows it.
-func (e *groupUpdate) mayDowngrade(leaving []*member) bool {
-	size, speakers := len(e.Members)-len(leaving), e.classicMembers
+func (g *groupUpdate) mayDowngrade(leaving []*member) bool {
+	size, speakers := len(g.Members)-len(leaving), g.classicMembers
 	for _, m := range leaving {
 		if m.speaksClassic() {
 			speakers--
 		}
 	}
-	return size > 0 && speakers == size && e.Config.Migration.allowsDowngrade() && size <= e.Config.Classic.MaxSize
+	return size > 0 && speakers == size && g.Config.Migration.allowsDowngrade() && size <= g.Config.Classic.MaxSize
 }
 
 // downgrade builds a classic group from all but the leaving members, giving each its target assignment. If it returns
 // ErrInconsistentProtocol, the group is unchanged.
-func (e *groupUpdate) downgrade(leaving []*member, rebalance bool) error {
+func (g *groupUpdate) downgrade(leaving []*member, rebalance bool) error {
 	var members []classic.Member
-	for _, id := range sortedKeys(e.Members) {
-		m := e.Members[id]
+	for _, id := range sortedKeys(g.Members) {
+		m := g.Members[id]
 		if slices.Contains(leaving, m) {
 			continue
 		}
@@ -125,18 +125,18 @@ func (e *groupUpdate) downgrade(leaving []*member, rebalance bool) error {
 			RebalanceTimeout: max(m.rebalanceTimeout, 0), SessionTimeout: m.classic.sessionTimeout, Protocols: m.classic.protocols,
 		})
 	}
-	to, err := classic.DowngradeFromConsumerGroup(e.Config.Classic, e.ID(), e.now, e.Epoch, members, func(m classic.Member, protocol string) ([]byte, error) {
-		said, err := readClassicSubscription(e.Topics, []group.Protocol{{Name: protocol, Metadata: m.Metadata(protocol)}})
-		return encodeClassicAssignment(e.Topics, said.version, e.Targets[m.MemberID]), err
+	to, err := classic.DowngradeFromConsumerGroup(g.Config.Classic, g.ID(), g.now, g.Epoch, members, func(m classic.Member, protocol string) ([]byte, error) {
+		said, err := readClassicSubscription(g.Topics, []group.Protocol{{Name: protocol, Metadata: m.Metadata(protocol)}})
+		return encodeClassicAssignment(g.Topics, said.version, g.Targets[m.MemberID]), err
 	})
 	if err != nil {
 		return err
 	}
-	e.writeTombstones()
-	e.fx.Records = append(e.fx.Records, to.Record())
+	g.writeTombstones()
+	g.fx.Records = append(g.fx.Records, to.Record())
 	if rebalance {
-		e.fx.Append(to.Rebalance(e.now))
+		g.fx.Append(to.Rebalance(g.now))
 	}
-	e.downgraded = to
+	g.downgraded = to
 	return nil
 }

@@ -19,8 +19,8 @@ const regexCharsInErrorMax = 200
 
 // checkRegex refuses an invalid regular expression. It skips those already in use, which
 // were checked before.
-func (e *groupUpdate) checkRegex(expression string) error {
-	if expression == "" || e.regexMembers[expression] > 0 {
+func (g *groupUpdate) checkRegex(expression string) error {
+	if expression == "" || g.regexMembers[expression] > 0 {
 		return nil
 	}
 	if _, err := CompileRegex(expression); err != nil {
@@ -33,10 +33,10 @@ func (e *groupUpdate) checkRegex(expression string) error {
 }
 
 // mayRefreshRegexes reports whether regexRefreshIntervalMin has passed since the group's regexes were last matched.
-func (e *groupUpdate) mayRefreshRegexes() bool {
-	for _, v := range e.regexes {
+func (g *groupUpdate) mayRefreshRegexes() bool {
+	for _, v := range g.regexes {
 		// A time in the future means that the clock was set back.
-		if age := e.now.Sub(v.at); age >= 0 && age < regexRefreshIntervalMin {
+		if age := g.now.Sub(v.at); age >= 0 && age < regexRefreshIntervalMin {
 			return false
 		}
 	}
@@ -49,33 +49,33 @@ func (e *groupUpdate) mayRefreshRegexes() bool {
 // A heartbeat calls it after computing its answer, so the next heartbeat assigns
 // the matched topics. Apache Kafka matches in the background with the same
 // effect, and clients rely on that order.
-func (e *groupUpdate) refreshRegexes(hidden func(topic string) bool) {
-	if !e.regexRefreshIsDue() {
+func (g *groupUpdate) refreshRegexes(hidden func(topic string) bool) {
+	if !g.regexRefreshIsDue() {
 		return
 	}
-	expressions := sortedKeys(e.regexMembers)
-	matched, changed := matchTopics(e.Topics, expressions), false
+	expressions := sortedKeys(g.regexMembers)
+	matched, changed := matchTopics(g.Topics, expressions), false
 	for _, expression := range expressions {
 		if hidden != nil {
 			matched[expression] = slices.DeleteFunc(matched[expression], hidden)
 		}
-		next := resolvedRegexValue{topics: matched[expression], version: e.Topics.Version(), at: roster.TruncateToMillis(e.now)}
-		changed = changed || !slices.Equal(e.regexes[expression].topics, next.topics)
-		e.putRecord(recordResolvedRegex, expression, next)
+		next := resolvedRegexValue{topics: matched[expression], version: g.Topics.Version(), at: roster.TruncateToMillis(g.now)}
+		changed = changed || !slices.Equal(g.regexes[expression].topics, next.topics)
+		g.putRecord(recordResolvedRegex, expression, next)
 	}
-	e.bumpEpoch(changed || e.targetIsStale())
+	g.bumpEpoch(changed || g.targetIsStale())
 }
 
 // targetIsStale reports whether the target assignment gives a member a topic that it no longer subscribes to. That happens when
 // the member's new regex matches no topic.
-func (e *groupUpdate) targetIsStale() bool {
-	if e.Target.Epoch < e.Epoch {
+func (g *groupUpdate) targetIsStale() bool {
+	if g.Target.Epoch < g.Epoch {
 		return false // a new target is due anyway
 	}
-	topics := roster.CacheTopics(e.Topics)
-	for id, m := range e.Members {
-		for _, t := range e.Targets[id].List() {
-			if !e.subscribesTo(topics, m, t.Topic) {
+	topics := roster.CacheTopics(g.Topics)
+	for id, m := range g.Members {
+		for _, t := range g.Targets[id].List() {
+			if !g.subscribesTo(topics, m, t.Topic) {
 				return true
 			}
 		}
@@ -84,18 +84,18 @@ func (e *groupUpdate) targetIsStale() bool {
 }
 
 // dropRegex deletes the matches of an expression that no member uses.
-func (e *groupUpdate) dropRegex(expression string) {
-	if _, ok := e.regexes[expression]; ok && e.regexMembers[expression] == 0 {
-		e.putRecord(recordResolvedRegex, expression, nil)
+func (g *groupUpdate) dropRegex(expression string) {
+	if _, ok := g.regexes[expression]; ok && g.regexMembers[expression] == 0 {
+		g.putRecord(recordResolvedRegex, expression, nil)
 	}
 }
 
 // regexRefreshIsDue reports whether an expression is new, a topic was created or an ACL changed
 // since the last matching, or the refresh interval has passed.
-func (e *groupUpdate) regexRefreshIsDue() bool {
-	for expression := range e.regexMembers {
-		v, matched := e.regexes[expression]
-		if !matched || v.version < e.Topics.CreatedVersion() || !e.now.Before(v.at.Add(e.Config.RegexRefreshInterval)) {
+func (g *groupUpdate) regexRefreshIsDue() bool {
+	for expression := range g.regexMembers {
+		v, matched := g.regexes[expression]
+		if !matched || v.version < g.Topics.CreatedVersion() || !g.now.Before(v.at.Add(g.Config.RegexRefreshInterval)) {
 			return true
 		}
 	}

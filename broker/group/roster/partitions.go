@@ -47,46 +47,46 @@ func (a Assignment) List() []group.TopicPartitions {
 type PartitionEpochs map[cluster.TopicID]map[int32]int32
 
 // Topics returns the sorted topic ids.
-func (h PartitionEpochs) Topics() []cluster.TopicID { return SortedTopics(h) }
+func (e PartitionEpochs) Topics() []cluster.TopicID { return SortedTopics(e) }
 
 // Partitions are the partitions of a topic, in order.
-func (h PartitionEpochs) Partitions(topic cluster.TopicID) []int32 {
-	return slices.Sorted(maps.Keys(h[topic]))
+func (e PartitionEpochs) Partitions(topic cluster.TopicID) []int32 {
+	return slices.Sorted(maps.Keys(e[topic]))
 }
 
 // Add adds a partition that was assigned at epoch.
-func (h PartitionEpochs) Add(topic cluster.TopicID, partition, epoch int32) {
-	if h[topic] == nil {
-		h[topic] = map[int32]int32{}
+func (e PartitionEpochs) Add(topic cluster.TopicID, partition, epoch int32) {
+	if e[topic] == nil {
+		e[topic] = map[int32]int32{}
 	}
-	h[topic][partition] = epoch
+	e[topic][partition] = epoch
 }
 
 // AddAll adds the partitions of other.
-func (h PartitionEpochs) AddAll(other PartitionEpochs) {
+func (e PartitionEpochs) AddAll(other PartitionEpochs) {
 	for topic, partitions := range other {
 		for p, epoch := range partitions {
-			h.Add(topic, p, epoch)
+			e.Add(topic, p, epoch)
 		}
 	}
 }
 
-// Has reports whether the partition is in h.
-func (h PartitionEpochs) Has(topic cluster.TopicID, partition int32) bool {
-	_, ok := h[topic][partition]
+// Has reports whether the partition is in e.
+func (e PartitionEpochs) Has(topic cluster.TopicID, partition int32) bool {
+	_, ok := e[topic][partition]
 	return ok
 }
 
 // Equal reports whether both have the same partitions and epochs.
-func (h PartitionEpochs) Equal(other PartitionEpochs) bool {
-	return maps.EqualFunc(h, other, maps.Equal)
+func (e PartitionEpochs) Equal(other PartitionEpochs) bool {
+	return maps.EqualFunc(e, other, maps.Equal)
 }
 
 // Assignment returns the partitions without their epochs.
-func (h PartitionEpochs) Assignment() Assignment {
-	a := make(Assignment, len(h))
-	for topic := range h {
-		a[topic] = h.Partitions(topic)
+func (e PartitionEpochs) Assignment() Assignment {
+	a := make(Assignment, len(e))
+	for topic := range e {
+		a[topic] = e.Partitions(topic)
 	}
 	return a
 }

@@ -36,17 +36,17 @@ type Reconciler struct {
 
 // NextAssignment returns the member's assignment after one reconciliation step. A member in state Unknown is assumed to own no
 // partitions, because MustRejoin rejects it otherwise.
-func (s Reconciler) NextAssignment(c CurrentAssignment) CurrentAssignment {
+func (r Reconciler) NextAssignment(c CurrentAssignment) CurrentAssignment {
 	switch {
 	case c.State == UnreleasedPartitions,
-		c.State == Stable && c.Epoch != s.Epoch,
-		c.State == UnrevokedPartitions && !s.OwnsAny(c.Revoking):
-		return s.advance(c)
+		c.State == Stable && c.Epoch != r.Epoch,
+		c.State == UnrevokedPartitions && !r.OwnsAny(c.Revoking):
+		return r.advance(c)
 	case c.State == Unknown:
-		c.Epoch = s.Epoch
-		return s.advance(c)
-	case s.Prune:
-		return s.withoutUnsubscribed(c)
+		c.Epoch = r.Epoch
+		return r.advance(c)
+	case r.Prune:
+		return r.withoutUnsubscribed(c)
 	}
 	return c
 }
@@ -58,11 +58,11 @@ func (c CurrentAssignment) MustRejoin(owned []group.TopicPartitions) bool {
 }
 
 // OwnsAny reports whether the member still owns any of the partitions. It returns true if the member sent no owned list.
-func (s Reconciler) OwnsAny(partitions PartitionEpochs) bool {
-	if s.Owned == nil {
+func (r Reconciler) OwnsAny(partitions PartitionEpochs) bool {
+	if r.Owned == nil {
 		return true
 	}
-	for _, t := range s.Owned {
+	for _, t := range r.Owned {
 		for _, p := range t.Partitions {
 			if partitions.Has(t.Topic, p) {
 				return true
@@ -73,12 +73,12 @@ func (s Reconciler) OwnsAny(partitions PartitionEpochs) bool {
 }
 
 // withoutUnsubscribed removes unsubscribed topics from c's assignment.
-func (s Reconciler) withoutUnsubscribed(c CurrentAssignment) CurrentAssignment {
+func (r Reconciler) withoutUnsubscribed(c CurrentAssignment) CurrentAssignment {
 	next := CurrentAssignment{Epoch: c.Epoch, Previous: c.Epoch, State: c.State, Assigned: PartitionEpochs{}, Revoking: PartitionEpochs{}}
 	next.Revoking.AddAll(c.Revoking)
 	changed := false
 	for topic, partitions := range c.Assigned {
-		if s.Reads(topic) {
+		if r.Reads(topic) {
 			next.Assigned[topic] = partitions
 			continue
 		}
@@ -88,7 +88,7 @@ func (s Reconciler) withoutUnsubscribed(c CurrentAssignment) CurrentAssignment {
 	if !changed {
 		return c
 	}
-	if s.OwnsAny(next.Revoking) {
+	if r.OwnsAny(next.Revoking) {
 		next.State = UnrevokedPartitions
 	} else {
 		next.Revoking = c.Revoking
@@ -98,31 +98,31 @@ func (s Reconciler) withoutUnsubscribed(c CurrentAssignment) CurrentAssignment {
 
 // advance moves the member towards its target. It first revokes partitions
 // outside the target (R2), then assigns the free ones (R1).
-func (s Reconciler) advance(c CurrentAssignment) CurrentAssignment {
-	next := CurrentAssignment{Epoch: s.Epoch, Previous: c.Epoch, Assigned: PartitionEpochs{}, Revoking: PartitionEpochs{}}
+func (r Reconciler) advance(c CurrentAssignment) CurrentAssignment {
+	next := CurrentAssignment{Epoch: r.Epoch, Previous: c.Epoch, Assigned: PartitionEpochs{}, Revoking: PartitionEpochs{}}
 	for topic, partitions := range c.Assigned {
 		for p, epoch := range partitions {
-			if s.Reads(topic) && s.Target.Has(topic, p) {
+			if r.Reads(topic) && r.Target.Has(topic, p) {
 				next.Assigned.Add(topic, p, epoch)
 			} else {
 				next.Revoking.Add(topic, p, epoch)
 			}
 		}
 	}
-	if len(next.Revoking) > 0 && s.OwnsAny(next.Revoking) {
+	if len(next.Revoking) > 0 && r.OwnsAny(next.Revoking) {
 		next.State, next.Epoch = UnrevokedPartitions, c.Epoch
 		return next
 	}
 	next.Revoking = PartitionEpochs{}
-	for topic, partitions := range s.Target {
-		if !s.Reads(topic) {
+	for topic, partitions := range r.Target {
+		if !r.Reads(topic) {
 			continue
 		}
 		for _, p := range partitions {
 			switch {
 			case next.Assigned.Has(topic, p):
-			case s.Free(topic, p):
-				next.Assigned.Add(topic, p, s.Epoch)
+			case r.Free(topic, p):
+				next.Assigned.Add(topic, p, r.Epoch)
 			default:
 				next.State = UnreleasedPartitions
 			}
@@ -131,7 +131,7 @@ func (s Reconciler) advance(c CurrentAssignment) CurrentAssignment {
 	return next
 }
 
-// Equal reports whether v and w would encode to the same record.
-func (v CurrentAssignment) Equal(w CurrentAssignment) bool {
-	return v.Epoch == w.Epoch && v.Previous == w.Previous && v.State == w.State && v.Assigned.Equal(w.Assigned) && v.Revoking.Equal(w.Revoking)
+// Equal reports whether c and w would encode to the same record.
+func (c CurrentAssignment) Equal(w CurrentAssignment) bool {
+	return c.Epoch == w.Epoch && c.Previous == w.Previous && c.State == w.State && c.Assigned.Equal(w.Assigned) && c.Revoking.Equal(w.Revoking)
 }

@@ -40,45 +40,45 @@ type CurrentAssignment struct {
 const RecordValueVersion = 0
 
 // Encode implements RecordValue, using the record schema of consumer groups.
-func (v Epoch) Encode() []byte {
+func (e Epoch) Encode() []byte {
 	b := kbin.AppendInt16(nil, RecordValueVersion)
-	b = kbin.AppendInt32(b, v.Epoch)
-	if v.Hash == 0 {
+	b = kbin.AppendInt32(b, e.Epoch)
+	if e.Hash == 0 {
 		return AppendTaggedFields(b, nil)
 	}
-	return AppendTaggedFields(b, kbin.AppendInt64(nil, int64(v.Hash)))
+	return AppendTaggedFields(b, kbin.AppendInt64(nil, int64(e.Hash)))
 }
 
 // Encode implements RecordValue, using the record schema of consumer groups.
-func (v Target) Encode() []byte {
+func (t Target) Encode() []byte {
 	b := kbin.AppendInt16(nil, RecordValueVersion)
-	b = kbin.AppendInt32(b, v.Epoch)
-	if v.At.IsZero() {
+	b = kbin.AppendInt32(b, t.Epoch)
+	if t.At.IsZero() {
 		return AppendTaggedFields(b, nil)
 	}
-	return AppendTaggedFields(b, kbin.AppendInt64(nil, v.At.UnixMilli()))
+	return AppendTaggedFields(b, kbin.AppendInt64(nil, t.At.UnixMilli()))
 }
 
 // Encode implements RecordValue, using the record schema of consumer groups.
-func (v TargetMember) Encode() []byte {
+func (t TargetMember) Encode() []byte {
 	b := kbin.AppendInt16(nil, RecordValueVersion)
-	b = kbin.AppendCompactArrayLen(b, len(v.Partitions))
-	for _, topic := range v.Partitions.Topics() {
+	b = kbin.AppendCompactArrayLen(b, len(t.Partitions))
+	for _, topic := range t.Partitions.Topics() {
 		b = kbin.AppendUuid(b, topic)
-		b = AppendInt32s(b, v.Partitions[topic])
+		b = AppendInt32s(b, t.Partitions[topic])
 		b = AppendTaggedFields(b, nil)
 	}
 	return AppendTaggedFields(b, nil)
 }
 
 // Encode implements RecordValue, using the record schema of consumer groups.
-func (v CurrentAssignment) Encode() []byte {
+func (c CurrentAssignment) Encode() []byte {
 	b := kbin.AppendInt16(nil, RecordValueVersion)
-	b = kbin.AppendInt32(b, v.Epoch)
-	b = kbin.AppendInt32(b, v.Previous)
-	b = kbin.AppendInt8(b, int8(v.State))
-	b = AppendPartitionEpochs(b, v.Assigned)
-	b = AppendPartitionEpochs(b, v.Revoking)
+	b = kbin.AppendInt32(b, c.Epoch)
+	b = kbin.AppendInt32(b, c.Previous)
+	b = kbin.AppendInt8(b, int8(c.State))
+	b = AppendPartitionEpochs(b, c.Assigned)
+	b = AppendPartitionEpochs(b, c.Revoking)
 	return AppendTaggedFields(b, nil)
 }
 

@@ -55,20 +55,20 @@ func CacheTopics(topics Topics) Topics {
 	return &topicCache{Topics: topics, byName: map[string]topicLookup{}, byID: map[cluster.TopicID]topicLookup{}}
 }
 
-func (m *topicCache) Topic(name string) (Topic, bool) {
-	f, ok := m.byName[name]
+func (t *topicCache) Topic(name string) (Topic, bool) {
+	f, ok := t.byName[name]
 	if !ok {
-		f.Topic, f.ok = m.Topics.Topic(name)
-		m.byName[name] = f
+		f.Topic, f.ok = t.Topics.Topic(name)
+		t.byName[name] = f
 	}
 	return f.Topic, f.ok
 }
 
-func (m *topicCache) TopicByID(id cluster.TopicID) (Topic, bool) {
-	f, ok := m.byID[id]
+func (t *topicCache) TopicByID(id cluster.TopicID) (Topic, bool) {
+	f, ok := t.byID[id]
 	if !ok {
-		f.Topic, f.ok = m.Topics.TopicByID(id)
-		m.byID[id] = f
+		f.Topic, f.ok = t.Topics.TopicByID(id)
+		t.byID[id] = f
 	}
 	return f.Topic, f.ok
 }

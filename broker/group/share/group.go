@@ -86,9 +86,9 @@ type groupUpdate struct {
 }
 
 // putRecord appends a record and applies it.
-func (e *groupUpdate) putRecord(k group.RecordType, name string, v roster.RecordValue) {
-	e.fx.Records = append(e.fx.Records, e.Record(k, name, withShareSchema(v)))
-	e.apply(k, name, v)
+func (g *groupUpdate) putRecord(k group.RecordType, name string, v roster.RecordValue) {
+	g.fx.Records = append(g.fx.Records, g.Record(k, name, withShareSchema(v)))
+	g.apply(k, name, v)
 }
 
 // Create returns the record that stores a new group without members.
@@ -125,13 +125,13 @@ func (g *Group) Tick(now time.Time, env Env) group.Effects {
 }
 
 // removeMembers removes members, and begins a new epoch.
-func (e *groupUpdate) removeMembers(gone ...*member) {
+func (g *groupUpdate) removeMembers(gone ...*member) {
 	for _, m := range gone {
-		e.DeleteMember(e.putRecord, m)
+		g.DeleteMember(g.putRecord, m)
 	}
-	e.BumpEpoch(e.putRecord, true, e.Topics, maps.Keys(e.readers))
-	if e.Empty() {
-		e.putRecord(recordTypes.Target, "", roster.Target{Epoch: e.Epoch})
+	g.BumpEpoch(g.putRecord, true, g.Topics, maps.Keys(g.readers))
+	if g.Empty() {
+		g.putRecord(recordTypes.Target, "", roster.Target{Epoch: g.Epoch})
 	}
 }
 

@@ -54,38 +54,38 @@ func (g *Group) Heartbeat(now time.Time, env Env, req HeartbeatRequest) group.Ef
 	return e.fx
 }
 
-func (e *groupUpdate) leave(req HeartbeatRequest) (*group.ConsumerHeartbeatResponse, error) {
-	m, err := e.FindMember(req.MemberID, "", false)
+func (g *groupUpdate) leave(req HeartbeatRequest) (*group.ConsumerHeartbeatResponse, error) {
+	m, err := g.FindMember(req.MemberID, "", false)
 	if err != nil {
 		return nil, err
 	}
-	e.removeMembers(m)
+	g.removeMembers(m)
 	return &group.ConsumerHeartbeatResponse{MemberID: m.ID, MemberEpoch: group.LeaveEpoch}, nil
 }
 
-func (e *groupUpdate) heartbeat(req HeartbeatRequest) (*group.ConsumerHeartbeatResponse, error) {
+func (g *groupUpdate) heartbeat(req HeartbeatRequest) (*group.ConsumerHeartbeatResponse, error) {
 	// A share member owns no partition, so its previous epoch is always accepted.
 	claim := roster.HeartbeatSender{MemberID: req.MemberID, Epoch: req.MemberEpoch, Owned: []group.TopicPartitions{}}
-	m, err := e.ResolveSender(claim, e.Config.MaxSize, nil)
+	m, err := g.ResolveSender(claim, g.Config.MaxSize, nil)
 	if err != nil {
 		return nil, err
 	}
 	about := m.updatedBy(req)
 	subscribed := !slices.Equal(about.topics, m.topics)
 	if subscribed || about.rack != m.rack || about.client != m.client {
-		e.putRecord(recordTypes.Member, m.ID, about.clone())
-		m = e.Members[m.ID]
+		g.putRecord(recordTypes.Member, m.ID, about.clone())
+		m = g.Members[m.ID]
 	}
-	e.BumpEpoch(e.putRecord, subscribed, e.Topics, maps.Keys(e.readers))
-	if e.NeedsNewTargetAssignment(e.now, e.Config.AssignmentInterval) {
-		ids := e.MemberIDs()
-		e.SetTargetAssignments(e.putRecord, e.now, ids, e.assign(ids))
+	g.BumpEpoch(g.putRecord, subscribed, g.Topics, maps.Keys(g.readers))
+	if g.NeedsNewTargetAssignment(g.now, g.Config.AssignmentInterval) {
+		ids := g.MemberIDs()
+		g.SetTargetAssignments(g.putRecord, g.now, ids, g.assign(ids))
 	}
 	missed := req.MemberEpoch != m.Epoch // a response was lost
-	moved := (subscribed || !m.IsStableAt(e.Target.Epoch)) && e.reconcile(m)
-	m.Session = e.ArmDeadline(e.now.Add(e.Config.SessionTimeout))
+	moved := (subscribed || !m.IsStableAt(g.Target.Epoch)) && g.reconcile(m)
+	m.Session = g.ArmDeadline(g.now.Add(g.Config.SessionTimeout))
 
-	resp := &group.ConsumerHeartbeatResponse{MemberID: m.ID, MemberEpoch: m.Epoch, HeartbeatInterval: e.Config.HeartbeatInterval}
+	resp := &group.ConsumerHeartbeatResponse{MemberID: m.ID, MemberEpoch: m.Epoch, HeartbeatInterval: g.Config.HeartbeatInterval}
 	if moved || missed || req.SubscribedTopics != nil {
 		resp.HasAssignment, resp.Assignment = true, m.Assigned.Assignment().List()
 	}
@@ -106,12 +106,12 @@ func (v memberValue) updatedBy(req HeartbeatRequest) memberValue {
 
 // reconcile assigns a member its target partitions, except those of topics that it no longer subscribes to. It reports whether
 // the member's partitions changed.
-func (e *groupUpdate) reconcile(m *member) bool {
-	next := roster.CurrentAssignment{Epoch: e.Target.Epoch, Previous: m.Epoch, Assigned: roster.PartitionEpochs{}}
+func (g *groupUpdate) reconcile(m *member) bool {
+	next := roster.CurrentAssignment{Epoch: g.Target.Epoch, Previous: m.Epoch, Assigned: roster.PartitionEpochs{}}
 	if next.Epoch == m.Epoch {
 		next.Previous = m.Previous
 	}
-	for _, t := range roster.WithTopicNames(e.Topics, e.Targets[m.ID]) {
+	for _, t := range roster.WithTopicNames(g.Topics, g.Targets[m.ID]) {
 		if _, reads := slices.BinarySearch(m.topics, t.Topic.Name); reads {
 			for _, p := range t.Partitions {
 				next.Assigned.Add(t.Topic.ID, p, next.Epoch)
@@ -120,7 +120,7 @@ func (e *groupUpdate) reconcile(m *member) bool {
 	}
 	moved := !next.Assigned.Assignment().Equal(m.Assigned.Assignment())
 	if !next.Equal(m.CurrentAssignment) {
-		e.putRecord(recordTypes.Current, m.ID, next)
+		g.putRecord(recordTypes.Current, m.ID, next)
 	}
 	return moved
 }
@@ -131,18 +131,18 @@ const Assignor = "simple"
 // assign computes the members' target assignments (S1, S2). For each topic, it pairs subscribers with partitions round robin
 // until every subscriber has a partition and every partition has a subscriber. The rotation continues across topics, so extra
 // partitions go to different members.
-func (e *groupUpdate) assign(ids []string) []roster.Assignment {
+func (g *groupUpdate) assign(ids []string) []roster.Assignment {
 	targets := make([]roster.Assignment, len(ids))
 	subscribers := map[string][]roster.Assignment{}
 	for i, id := range ids {
 		targets[i] = roster.Assignment{}
-		for _, name := range e.Members[id].topics {
+		for _, name := range g.Members[id].topics {
 			subscribers[name] = append(subscribers[name], targets[i])
 		}
 	}
 	turn := 0
 	for _, name := range slices.Sorted(maps.Keys(subscribers)) {
-		t, ok := e.Topics.Topic(name)
+		t, ok := g.Topics.Topic(name)
 		if !ok || t.Partitions == 0 {
 			continue
 		}

@@ -54,7 +54,7 @@ type memberPlan struct {
 	had, has map[string]int
 }
 
-func (s *memberPlan) taskCount() int { return len(s.Active) + len(s.Standby) }
+func (m *memberPlan) taskCount() int { return len(m.Active) + len(m.Standby) }
 
 // processPlan is a Streams process during an assignment. Its members share one state directory.
 type processPlan struct {
@@ -170,10 +170,10 @@ func (p *assignmentPlan) memberWithState(t Task, eligible func(*memberPlan) bool
 	return nil
 }
 
-func (s *memberPlan) addActiveTask(t Task) {
-	s.Active = append(s.Active, t)
-	s.has[t.Subtopology]++
-	s.host.tasks++
+func (m *memberPlan) addActiveTask(t Task) {
+	m.Active = append(m.Active, t)
+	m.has[t.Subtopology]++
+	m.host.tasks++
 }
 
 // spreadActiveTasks divides a subtopology's active tasks among the members, so that their counts differ by at most one.

@@ -122,9 +122,9 @@ type groupUpdate struct {
 }
 
 // putRecord appends a record and applies it; see roster.PutRecord.
-func (e *groupUpdate) putRecord(k group.RecordType, name string, v roster.RecordValue) {
-	e.records = append(e.records, e.Record(k, name, e.names.withStreamsSchema(v)))
-	e.apply(k, name, v)
+func (g *groupUpdate) putRecord(k group.RecordType, name string, v roster.RecordValue) {
+	g.records = append(g.records, g.Record(k, name, g.names.withStreamsSchema(v)))
+	g.apply(k, name, v)
 }
 
 // updateTopologyLayout recomputes the topology's task and partition counts if the topics have changed.
@@ -145,14 +145,14 @@ func (g *Group) updateTopologyLayout(topics roster.Topics) {
 
 // bumpEpoch raises the group epoch if force is set, or if the topics or the assignor's settings have changed during this epoch.
 // The stored hash covers both.
-func (e *groupUpdate) bumpEpoch(force bool) {
-	e.updateTopologyLayout(e.Topics)
-	v := groupValue{roster.Epoch{Epoch: e.Epoch + 1, Hash: e.topicsHash + hashOf(e.Config.Standbys, e.Config.ZoneTags)}, topologyNotValidated}
-	if e.layout.problem == nil {
-		v.validated = e.topology.Epoch
+func (g *groupUpdate) bumpEpoch(force bool) {
+	g.updateTopologyLayout(g.Topics)
+	v := groupValue{roster.Epoch{Epoch: g.Epoch + 1, Hash: g.topicsHash + hashOf(g.Config.Standbys, g.Config.ZoneTags)}, topologyNotValidated}
+	if g.layout.problem == nil {
+		v.validated = g.topology.Epoch
 	}
-	if force || v.epoch.Hash != e.Hash {
-		e.putRecord(recordTypes.Group, "", v)
+	if force || v.epoch.Hash != g.Hash {
+		g.putRecord(recordTypes.Group, "", v)
 	}
 }
 
@@ -206,14 +206,14 @@ func (g *Group) Tick(now time.Time, env Env) group.Effects {
 }
 
 // removeMembers removes members, and begins a new epoch.
-func (e *groupUpdate) removeMembers(gone ...*member) {
+func (g *groupUpdate) removeMembers(gone ...*member) {
 	for _, m := range gone {
-		e.DeleteMember(e.putRecord, m)
+		g.DeleteMember(g.putRecord, m)
 	}
-	e.bumpEpoch(true)
-	if e.Empty() {
-		e.shutdownBy = ""
-		e.putRecord(recordTypes.Target, "", roster.Target{Epoch: e.Epoch})
+	g.bumpEpoch(true)
+	if g.Empty() {
+		g.shutdownBy = ""
+		g.putRecord(recordTypes.Target, "", roster.Target{Epoch: g.Epoch})
 	}
 }
 

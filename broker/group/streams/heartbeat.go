@@ -62,30 +62,30 @@ func (g *Group) Heartbeat(now time.Time, env Env, req Request) (Response, []grou
 }
 
 // leave removes a member. A static member that will return keeps its tasks until its session expires.
-func (e *groupUpdate) leave(req Request) (Response, error) {
-	m, err := e.FindMember(req.MemberID, stringOrEmpty(req.InstanceID), false)
+func (g *groupUpdate) leave(req Request) (Response, error) {
+	m, err := g.FindMember(req.MemberID, stringOrEmpty(req.InstanceID), false)
 	if err != nil {
 		return Response{}, err
 	}
 	if req.Shutdown {
-		e.shutdownBy = cmp.Or(e.shutdownBy, m.ID)
+		g.shutdownBy = cmp.Or(g.shutdownBy, m.ID)
 	}
 	if req.MemberEpoch == group.LeaveEpoch {
-		e.removeMembers(m)
+		g.removeMembers(m)
 	} else {
-		e.putRecord(recordTypes.Current, m.ID, m.AssignmentAfterStaticLeave())
+		g.putRecord(recordTypes.Current, m.ID, m.AssignmentAfterStaticLeave())
 	}
 	return Response{MemberEpoch: req.MemberEpoch}, nil
 }
 
-func (e *groupUpdate) heartbeat(req Request) (Response, error) {
+func (g *groupUpdate) heartbeat(req Request) (Response, error) {
 	claim := roster.HeartbeatSender{MemberID: req.MemberID, InstanceID: stringOrEmpty(req.InstanceID), Epoch: req.MemberEpoch}
 	var owned roster.Assignment
 	if req.Owned != nil {
-		owned = e.names.tasksToPartitions(*req.Owned)
+		owned = g.names.tasksToPartitions(*req.Owned)
 		claim.Owned = owned.List()
 	}
-	m, err := e.ResolveSender(claim, e.Config.MaxSize, nil)
+	m, err := g.ResolveSender(claim, g.Config.MaxSize, nil)
 	if err != nil {
 		return Response{}, err
 	}
@@ -93,48 +93,48 @@ func (e *groupUpdate) heartbeat(req Request) (Response, error) {
 	if n := len(req.MemberID) + len(about); n > memberMetadataBytesMax {
 		return Response{}, invalidRequest("the member's ids, endpoint and tags take %d bytes, at most %d are allowed", n, memberMetadataBytesMax)
 	}
-	if err := cmp.Or(e.checkTasks(m, req.Owned), e.setOrCheckTopology(req.Topology)); err != nil {
+	if err := cmp.Or(g.checkTasks(m, req.Owned), g.setOrCheckTopology(req.Topology)); err != nil {
 		return Response{}, err
 	}
-	if e.Empty() {
-		e.initialDelayEnd = e.now.Add(e.Config.InitialDelay)
+	if g.Empty() {
+		g.initialDelayEnd = g.now.Add(g.Config.InitialDelay)
 	}
 	had := m.Assigned
-	m = e.updateMember(m, req, about)
+	m = g.updateMember(m, req, about)
 	if req.Shutdown {
-		e.shutdownBy = cmp.Or(e.shutdownBy, m.ID)
+		g.shutdownBy = cmp.Or(g.shutdownBy, m.ID)
 	}
-	if !e.now.Before(e.initialDelayEnd) && e.NeedsNewTargetAssignment(e.now, e.Config.AssignmentInterval) {
-		e.updateTargetAssignment()
+	if !g.now.Before(g.initialDelayEnd) && g.NeedsNewTargetAssignment(g.now, g.Config.AssignmentInterval) {
+		g.updateTargetAssignment()
 	}
-	e.reconcile(m, claim.Owned)
-	m.Session = e.ArmDeadline(e.now.Add(e.Config.SessionTimeout))
+	g.reconcile(m, claim.Owned)
+	m.Session = g.ArmDeadline(g.now.Add(g.Config.SessionTimeout))
 
-	resp := Response{MemberEpoch: m.Epoch, Config: e.Config, Statuses: e.statuses(m), Missing: e.layout.missing}
+	resp := Response{MemberEpoch: m.Epoch, Config: g.Config, Statuses: g.statuses(m), Missing: g.layout.missing}
 	// Also resend the assignment if the member's reported tasks differ from it, since the member may have missed a response.
 	if req.MemberEpoch == group.JoinEpoch || !had.Equal(m.Assigned) || owned != nil && !owned.Equal(m.Assigned.Assignment()) {
-		resp.Assignment = new(e.names.partitionsToTasks(m.Assigned.Assignment()))
+		resp.Assignment = new(g.names.partitionsToTasks(m.Assigned.Assignment()))
 	}
-	e.updateEndpoints()
-	if e.endpointEpoch != req.EndpointEpoch {
-		resp.Endpoints = e.endpoints
+	g.updateEndpoints()
+	if g.endpointEpoch != req.EndpointEpoch {
+		resp.Endpoints = g.endpoints
 	}
-	resp.EndpointEpoch = e.endpointEpoch
+	resp.EndpointEpoch = g.endpointEpoch
 	return resp, nil
 }
 
 // checkTasks rejects reported tasks that are not in the topology, unless the member still has to revoke them.
-func (e *groupUpdate) checkTasks(m *member, owned *Assignment) error {
-	if owned == nil || e.topology == nil {
+func (g *groupUpdate) checkTasks(m *member, owned *Assignment) error {
+	if owned == nil || g.topology == nil {
 		return nil
 	}
-	e.updateTopologyLayout(e.Topics)
-	if e.layout.problem != nil {
+	g.updateTopologyLayout(g.Topics)
+	if g.layout.problem != nil {
 		return nil
 	}
 	for _, t := range slices.Concat(owned.Active, owned.Standby) {
-		id := e.names.ids[t.Subtopology]
-		if n := e.layout.tasks[t.Subtopology]; (t.Partition < 0 || t.Partition >= n) && !m.holdsTask(active.setOnTopicID(id), t.Partition) && !m.holdsTask(standby.setOnTopicID(id), t.Partition) {
+		id := g.names.ids[t.Subtopology]
+		if n := g.layout.tasks[t.Subtopology]; (t.Partition < 0 || t.Partition >= n) && !m.holdsTask(active.setOnTopicID(id), t.Partition) && !m.holdsTask(standby.setOnTopicID(id), t.Partition) {
 			return invalidRequest("subtopology %.100q has %d tasks, and none of the number %d", t.Subtopology, n, t.Partition)
 		}
 	}
@@ -142,18 +142,18 @@ func (e *groupUpdate) checkTasks(m *member, owned *Assignment) error {
 }
 
 // setOrCheckTopology stores the first member's topology. Later members must send the same topology or an older epoch.
-func (e *groupUpdate) setOrCheckTopology(t *Topology) error {
+func (g *groupUpdate) setOrCheckTopology(t *Topology) error {
 	switch {
 	case t == nil:
-	case e.topology == nil:
-		own, err := e.names.decodeRecordValue(group.StreamsTopologyRecord, t.sorted().Encode())
+	case g.topology == nil:
+		own, err := g.names.decodeRecordValue(group.StreamsTopologyRecord, t.sorted().Encode())
 		if err != nil {
 			return err
 		}
-		e.putRecord(group.StreamsTopologyRecord, "", own)
-	case t.Epoch >= e.topology.Epoch && !bytes.Equal(t.sorted().Encode(), e.topology.Encode()):
+		g.putRecord(group.StreamsTopologyRecord, "", own)
+	case t.Epoch >= g.topology.Epoch && !bytes.Equal(t.sorted().Encode(), g.topology.Encode()):
 		return invalidRequest("the topology differs from that of group %q, which cannot change; "+
-			"use a new application.id, or stop the application, save its offsets and delete the group", e.ID())
+			"use a new application.id, or stop the application, save its offsets and delete the group", g.ID())
 	}
 	return nil
 }
@@ -179,26 +179,26 @@ func updatedMetadata(v memberValue, req Request) memberValue {
 
 // updateMember stores a member's metadata, and bumps the group epoch if the change affects the target assignment. old may be a
 // static member that the sender replaces.
-func (e *groupUpdate) updateMember(old *member, req Request, encodedMetadata []byte) *member {
+func (g *groupUpdate) updateMember(old *member, req Request, encodedMetadata []byte) *member {
 	m := old
 	was := old.memberValue
-	isNew := e.Members[old.ID] == nil
+	isNew := g.Members[old.ID] == nil
 	if replaces := old.ID != req.MemberID || old.Epoch == group.LeaveStaticEpoch; replaces || isNew || !bytes.Equal(encodedMetadata, was.Encode()) {
-		own, _ := e.names.decodeRecordValue(recordTypes.Member, encodedMetadata) // decode to get a copy that does not alias the request
+		own, _ := g.names.decodeRecordValue(recordTypes.Member, encodedMetadata) // decode to get a copy that does not alias the request
 		if replaces {
-			e.ReplaceStaticMember(e.putRecord, old, strings.Clone(req.MemberID), own)
+			g.ReplaceStaticMember(g.putRecord, old, strings.Clone(req.MemberID), own)
 		} else {
-			e.putRecord(recordTypes.Member, old.ID, own)
+			g.putRecord(recordTypes.Member, old.ID, own)
 		}
-		m = e.Members[req.MemberID]
+		m = g.Members[req.MemberID]
 	}
 	if req.Offsets != nil {
-		m.offsets = e.knownTaskOffsets(req.Offsets)
+		m.offsets = g.knownTaskOffsets(req.Offsets)
 	}
 	if req.EndOffsets != nil {
-		m.endOffsets = e.knownTaskOffsets(req.EndOffsets)
+		m.endOffsets = g.knownTaskOffsets(req.EndOffsets)
 	}
-	e.bumpEpoch(isNew || m.process != was.process || !slices.Equal(m.tags, was.tags))
+	g.bumpEpoch(isNew || m.process != was.process || !slices.Equal(m.tags, was.tags))
 	return m
 }
 
@@ -212,25 +212,25 @@ func (g *Group) knownTaskOffsets(offsets []TaskOffset) (kept []TaskOffset) {
 	return kept
 }
 
-func (e *groupUpdate) statuses(m *member) (list []Status) {
+func (g *groupUpdate) statuses(m *member) (list []Status) {
 	add := func(code StatusCode, format string, args ...any) {
 		list = append(list, Status{code, fmt.Sprintf(format, args...)})
 	}
-	if m.topologyEpoch < e.topology.Epoch {
-		add(StaleTopology, "The member's topology epoch %d is behind the group's topology epoch %d.", m.topologyEpoch, e.topology.Epoch)
+	if m.topologyEpoch < g.topology.Epoch {
+		add(StaleTopology, "The member's topology epoch %d is behind the group's topology epoch %d.", m.topologyEpoch, g.topology.Epoch)
 	}
-	if e.now.Before(e.initialDelayEnd) {
+	if g.now.Before(g.initialDelayEnd) {
 		add(AssignmentDelayed, "The assignment waits for the initial rebalance delay.")
-	} else if e.Target.Epoch < e.Epoch {
+	} else if g.Target.Epoch < g.Epoch {
 		add(AssignmentDelayed, "The assignment waits for the assignment interval.")
 	}
-	if e.layout.problem != nil {
-		list = append(list, *e.layout.problem)
+	if g.layout.problem != nil {
+		list = append(list, *g.layout.problem)
 	}
-	if e.shutdownBy != "" {
-		add(ShutdownApplication, "Member %s had a fatal error and asked the whole application to shut down.", e.shutdownBy)
+	if g.shutdownBy != "" {
+		add(ShutdownApplication, "Member %s had a fatal error and asked the whole application to shut down.", g.shutdownBy)
 	}
-	missing := slices.DeleteFunc(slices.Clone(e.Config.ZoneTags), func(key string) bool {
+	missing := slices.DeleteFunc(slices.Clone(g.Config.ZoneTags), func(key string) bool {
 		return slices.ContainsFunc(m.tags, func(tag KeyValue) bool { return tag.Key == key })
 	})
 	if len(missing) > 0 {
@@ -241,18 +241,18 @@ func (e *groupUpdate) statuses(m *member) (list []Status) {
 
 // updateEndpoints rebuilds the list of partitions that each interactive-query endpoint serves. The endpoint epoch is a hash of
 // that list, so it stays valid when the coordinator changes.
-func (e *groupUpdate) updateEndpoints() {
-	if e.endpoints != nil {
+func (g *groupUpdate) updateEndpoints() {
+	if g.endpoints != nil {
 		return
 	}
-	e.endpoints = []EndpointPartitions{}
-	topics := roster.CacheTopics(e.Topics)
-	for _, id := range e.MemberIDs() {
-		if m := e.Members[id]; m.endpoint != nil {
-			e.endpoints = append(e.endpoints, EndpointPartitions{*m.endpoint, e.inputPartitionsOf(topics, m, active), e.inputPartitionsOf(topics, m, standby)})
+	g.endpoints = []EndpointPartitions{}
+	topics := roster.CacheTopics(g.Topics)
+	for _, id := range g.MemberIDs() {
+		if m := g.Members[id]; m.endpoint != nil {
+			g.endpoints = append(g.endpoints, EndpointPartitions{*m.endpoint, g.inputPartitionsOf(topics, m, active), g.inputPartitionsOf(topics, m, standby)})
 		}
 	}
-	e.endpointEpoch = int32(hashOf(e.endpoints) % math.MaxInt32)
+	g.endpointEpoch = int32(hashOf(g.endpoints) % math.MaxInt32)
 }
 
 // inputPartitionsOf lists the input partitions of a member's tasks in one role.

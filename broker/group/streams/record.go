@@ -159,7 +159,7 @@ func readTopology(r *roster.Reader) Topology {
 
 // appendTasks encodes a's active and standby tasks, followed by an empty list of warm-up tasks. If h is not nil, the active
 // tasks' assignment epochs are taken from it.
-func (n *subtopologyIDs) appendTasks(b []byte, a roster.Assignment, h roster.PartitionEpochs) []byte {
+func (s *subtopologyIDs) appendTasks(b []byte, a roster.Assignment, h roster.PartitionEpochs) []byte {
 	for _, of := range []taskRole{active, standby} {
 		topics := slices.DeleteFunc(a.Topics(), func(id taskTopicID) bool { return roleOf(id) != of })
 		b = kbin.AppendCompactArrayLen(b, len(topics))
@@ -171,18 +171,18 @@ func (n *subtopologyIDs) appendTasks(b []byte, a roster.Assignment, h roster.Par
 					epochs = kbin.AppendInt32(epochs, h[id][p])
 				}
 			}
-			b = roster.AppendTaggedFields(roster.AppendInt32s(kbin.AppendCompactString(b, n.subtopology(id)), a[id]), epochs)
+			b = roster.AppendTaggedFields(roster.AppendInt32s(kbin.AppendCompactString(b, s.subtopology(id)), a[id]), epochs)
 		}
 	}
 	return kbin.AppendCompactArrayLen(b, 0)
 }
 
 // readTasks is the inverse of appendTasks. A task without an epoch gets 0.
-func (n *subtopologyIDs) readTasks(r *roster.Reader) roster.PartitionEpochs {
+func (s *subtopologyIDs) readTasks(r *roster.Reader) roster.PartitionEpochs {
 	h := roster.PartitionEpochs{}
 	for _, of := range []taskRole{active, standby, standby} {
 		for range r.Array() {
-			id, partitions := n.add(r.CompactString(), of), r.Int32s()
+			id, partitions := s.add(r.CompactString(), of), r.Int32s()
 			epochs := make([]int32, len(partitions))
 			r.Tags(func(t *roster.Reader) { copy(epochs, t.Int32s()) })
 			for i, p := range partitions {
@@ -194,20 +194,20 @@ func (n *subtopologyIDs) readTasks(r *roster.Reader) roster.PartitionEpochs {
 }
 
 // withStreamsSchema returns v with the encoding of a Streams group.
-func (n *subtopologyIDs) withStreamsSchema(v roster.RecordValue) roster.RecordValue {
+func (s *subtopologyIDs) withStreamsSchema(v roster.RecordValue) roster.RecordValue {
 	switch v := v.(type) {
 	case roster.TargetMember:
-		return encodedValue(roster.AppendTaggedFields(n.appendTasks(versionPrefix(), v.Partitions, nil), nil))
+		return encodedValue(roster.AppendTaggedFields(s.appendTasks(versionPrefix(), v.Partitions, nil), nil))
 	case roster.CurrentAssignment:
 		b := kbin.AppendInt32(kbin.AppendInt32(versionPrefix(), v.Epoch), v.Previous)
 		b = kbin.AppendInt8(b, int8(min(v.State, roster.Unknown-1)+1)) // Streams member states start at 1, not 0
-		b = n.appendTasks(n.appendTasks(b, v.Assigned.Assignment(), v.Assigned), v.Revoking.Assignment(), v.Revoking)
+		b = s.appendTasks(s.appendTasks(b, v.Assigned.Assignment(), v.Assigned), v.Revoking.Assignment(), v.Revoking)
 		return encodedValue(roster.AppendTaggedFields(b, nil))
 	}
 	return v
 }
 
-func (n *subtopologyIDs) decodeRecordValue(k group.RecordType, b []byte) (roster.RecordValue, error) {
+func (s *subtopologyIDs) decodeRecordValue(k group.RecordType, b []byte) (roster.RecordValue, error) {
 	return roster.Decode(k, b, func(r *roster.Reader) roster.RecordValue {
 		switch k {
 		case recordTypes.Group:
@@ -219,9 +219,9 @@ func (n *subtopologyIDs) decodeRecordValue(k group.RecordType, b []byte) (roster
 		case recordTypes.Target:
 			return r.Target()
 		case recordTypes.TargetMember:
-			return roster.TargetMember{Partitions: n.readTasks(r).Assignment()}
+			return roster.TargetMember{Partitions: s.readTasks(r).Assignment()}
 		case recordTypes.Current:
-			v := roster.CurrentAssignment{Epoch: r.Int32(), Previous: r.Int32(), State: roster.MemberState(r.Int8() - 1), Assigned: n.readTasks(r), Revoking: n.readTasks(r)}
+			v := roster.CurrentAssignment{Epoch: r.Int32(), Previous: r.Int32(), State: roster.MemberState(r.Int8() - 1), Assigned: s.readTasks(r), Revoking: s.readTasks(r)}
 			if v.State < roster.Stable || v.State > roster.UnreleasedPartitions {
 				v.State = roster.Unknown
 			}

@@ -36,29 +36,29 @@ type subtopologyIDs struct {
 }
 
 // add returns the synthetic topic id for a subtopology's tasks in role r, allocating an id if the subtopology is new.
-func (n *subtopologyIDs) add(subtopology string, r taskRole) taskTopicID {
-	id, ok := n.ids[subtopology]
+func (s *subtopologyIDs) add(subtopology string, r taskRole) taskTopicID {
+	id, ok := s.ids[subtopology]
 	if !ok {
-		if n.ids == nil {
-			n.ids = map[string]taskTopicID{}
+		if s.ids == nil {
+			s.ids = map[string]taskTopicID{}
 		}
-		n.list = append(n.list, subtopology)
-		binary.BigEndian.PutUint32(id[1:], uint32(len(n.list)))
-		n.ids[subtopology] = id
+		s.list = append(s.list, subtopology)
+		binary.BigEndian.PutUint32(id[1:], uint32(len(s.list)))
+		s.ids[subtopology] = id
 	}
 	return r.setOnTopicID(id)
 }
 
-func (n *subtopologyIDs) subtopology(id taskTopicID) string {
-	return n.list[binary.BigEndian.Uint32(id[1:])-1]
+func (s *subtopologyIDs) subtopology(id taskTopicID) string {
+	return s.list[binary.BigEndian.Uint32(id[1:])-1]
 }
 
 // tasksToPartitions converts tasks to partitions of synthetic topics. All unknown subtopologies map to one id that no member holds.
-func (n *subtopologyIDs) tasksToPartitions(a Assignment) roster.Assignment {
+func (s *subtopologyIDs) tasksToPartitions(a Assignment) roster.Assignment {
 	out := roster.Assignment{}
 	for r, tasks := range map[taskRole][]Task{active: a.Active, standby: a.Standby} {
 		for _, t := range tasks {
-			id := r.setOnTopicID(n.ids[t.Subtopology])
+			id := r.setOnTopicID(s.ids[t.Subtopology])
 			out[id] = append(out[id], t.Partition)
 		}
 	}
@@ -67,14 +67,14 @@ func (n *subtopologyIDs) tasksToPartitions(a Assignment) roster.Assignment {
 }
 
 // partitionsToTasks converts the roster's partitions back to tasks.
-func (n *subtopologyIDs) partitionsToTasks(a roster.Assignment) (out Assignment) {
+func (s *subtopologyIDs) partitionsToTasks(a roster.Assignment) (out Assignment) {
 	for id, partitions := range a {
 		list := &out.Active
 		if roleOf(id) == standby {
 			list = &out.Standby
 		}
 		for _, p := range partitions {
-			*list = append(*list, Task{n.subtopology(id), p})
+			*list = append(*list, Task{s.subtopology(id), p})
 		}
 	}
 	slices.SortFunc(out.Active, compareTasks)
@@ -87,18 +87,18 @@ func (m *member) holdsTask(id taskTopicID, p int32) bool {
 }
 
 // reconcile moves a member towards its target. owned lists the tasks that it reports.
-func (e *groupUpdate) reconcile(m *member, owned []group.TopicPartitions) {
-	if m.IsStableAt(e.Target.Epoch) {
+func (g *groupUpdate) reconcile(m *member, owned []group.TopicPartitions) {
+	if m.IsStableAt(g.Target.Epoch) {
 		return
 	}
 	var siblings []*member
-	for _, other := range e.Members {
+	for _, other := range g.Members {
 		if other != m && other.process == m.process {
 			siblings = append(siblings, other)
 		}
 	}
 	free := func(id taskTopicID, p int32) bool { // at most one member of a process may hold a task (S1)
-		if by := e.Holders[id][p]; roleOf(id) == active && by != "" && by != m.ID {
+		if by := g.Holders[id][p]; roleOf(id) == active && by != "" && by != m.ID {
 			return false
 		}
 		return !slices.ContainsFunc(siblings, func(s *member) bool {
@@ -107,20 +107,20 @@ func (e *groupUpdate) reconcile(m *member, owned []group.TopicPartitions) {
 	}
 	// A member keeps a standby task that is being promoted until the previous owner has released the active task (S2).
 	target := roster.Assignment{}
-	maps.Copy(target, e.Targets[m.ID])
+	maps.Copy(target, g.Targets[m.ID])
 	for id, partitions := range m.Assigned {
 		if roleOf(id) == standby {
 			promoted := slices.DeleteFunc(slices.Clone(target[active.setOnTopicID(id)]), func(p int32) bool { _, has := partitions[p]; return !has })
 			target[id] = slices.Sorted(slices.Values(append(promoted, target[id]...)))
 		}
 	}
-	next := roster.Reconciler{Target: target, Epoch: e.Target.Epoch, Owned: owned, Free: free, Reads: func(taskTopicID) bool { return true }}.NextAssignment(m.CurrentAssignment)
+	next := roster.Reconciler{Target: target, Epoch: g.Target.Epoch, Owned: owned, Free: free, Reads: func(taskTopicID) bool { return true }}.NextAssignment(m.CurrentAssignment)
 	if next.Equal(m.CurrentAssignment) {
 		return
 	}
 	next.Assigned = switchActiveAndStandby(next, target)
-	e.putRecord(recordTypes.Current, m.ID, next)
-	e.StartRevocationTimer(e.now, m)
+	g.putRecord(recordTypes.Current, m.ID, next)
+	g.StartRevocationTimer(g.now, m)
 }
 
 // switchActiveAndStandby returns c's assigned tasks, adjusted so that a task changes role in a single step (S2): the standby is
@@ -147,27 +147,27 @@ func switchActiveAndStandby(c roster.CurrentAssignment, target roster.Assignment
 }
 
 // updateTargetAssignment computes the target assignment of the group's epoch (S3).
-func (e *groupUpdate) updateTargetAssignment() {
+func (g *groupUpdate) updateTargetAssignment() {
 	var work []subtopologyTasks
-	for _, s := range e.topology.Subtopologies {
-		if e.layout.problem == nil {
-			work = append(work, subtopologyTasks{s.ID, e.layout.tasks[s.ID], len(s.Changelogs) > 0})
+	for _, s := range g.topology.Subtopologies {
+		if g.layout.problem == nil {
+			work = append(work, subtopologyTasks{s.ID, g.layout.tasks[s.ID], len(s.Changelogs) > 0})
 		}
 	}
-	ids := e.MemberIDs()
+	ids := g.MemberIDs()
 	candidates, targets := make([]assignorMember, len(ids)), make([]roster.Assignment, len(ids))
 	for i, id := range ids {
-		m := e.Members[id]
+		m := g.Members[id]
 		var zones []KeyValue // one entry per tag key, even if the member repeats the key
-		for _, key := range e.Config.ZoneTags {
+		for _, key := range g.Config.ZoneTags {
 			if at := slices.IndexFunc(m.tags, func(tag KeyValue) bool { return tag.Key == key }); at >= 0 {
 				zones = append(zones, m.tags[at])
 			}
 		}
-		candidates[i] = assignorMember{process: m.process, zones: zones, previous: e.names.partitionsToTasks(e.Targets[id]), offsets: m.offsets}
+		candidates[i] = assignorMember{process: m.process, zones: zones, previous: g.names.partitionsToTasks(g.Targets[id]), offsets: m.offsets}
 	}
-	for i, a := range assign(candidates, work, e.Config.Standbys) {
-		targets[i] = e.names.tasksToPartitions(a)
+	for i, a := range assign(candidates, work, g.Config.Standbys) {
+		targets[i] = g.names.tasksToPartitions(a)
 	}
-	e.SetTargetAssignments(e.putRecord, e.now, ids, targets)
+	g.SetTargetAssignments(g.putRecord, g.now, ids, targets)
 }

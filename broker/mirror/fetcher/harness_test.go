@@ -33,55 +33,55 @@ type batches struct {
 	all   []recordbatch.Batch
 }
 
-func (l *batches) end() cluster.Offset {
-	if len(l.all) == 0 {
-		return l.start
+func (ba *batches) end() cluster.Offset {
+	if len(ba.all) == 0 {
+		return ba.start
 	}
-	return max(l.start, l.all[len(l.all)-1].NextOffset())
+	return max(ba.start, ba.all[len(ba.all)-1].NextOffset())
 }
 
-func (l *batches) from(offset cluster.Offset) []recordbatch.Batch {
-	return slices.DeleteFunc(slices.Clone(l.all), func(b recordbatch.Batch) bool { return b.NextOffset() <= offset })
+func (ba *batches) from(offset cluster.Offset) []recordbatch.Batch {
+	return slices.DeleteFunc(slices.Clone(ba.all), func(b recordbatch.Batch) bool { return b.NextOffset() <= offset })
 }
 
-func (l *batches) trim(start cluster.Offset) { l.start, l.all = start, l.from(start) }
+func (ba *batches) trim(start cluster.Offset) { ba.start, ba.all = start, ba.from(start) }
 
 // write appends one batch for each value.
-func (l *batches) write(values ...string) {
+func (ba *batches) write(values ...string) {
 	for _, value := range values {
-		l.writeWith(recordbatch.Options{}, value)
+		ba.writeWith(recordbatch.Options{}, value)
 	}
 }
 
-func (l *batches) writeWith(o recordbatch.Options, value string) {
-	o.BaseOffset = l.end()
+func (ba *batches) writeWith(o recordbatch.Options, value string) {
+	o.BaseOffset = ba.end()
 	b := recordbatch.NewBuilder(o)
 	b.Add(1, []byte("key"), []byte(value))
-	l.all = append(l.all, b.Build())
+	ba.all = append(ba.all, b.Build())
 }
 
-func (l *batches) writeKey(key string, value []byte) {
-	b := recordbatch.NewBuilder(recordbatch.Options{BaseOffset: l.end()})
+func (ba *batches) writeKey(key string, value []byte) {
+	b := recordbatch.NewBuilder(recordbatch.Options{BaseOffset: ba.end()})
 	b.Add(1, []byte(key), value)
-	l.all = append(l.all, b.Build())
+	ba.all = append(ba.all, b.Build())
 }
 
-func (l *batches) writeInTxn(value string) {
-	l.writeWith(recordbatch.Options{Producer: &recordbatch.Producer{ID: 7}, Transactional: true}, value)
+func (ba *batches) writeInTxn(value string) {
+	ba.writeWith(recordbatch.Options{Producer: &recordbatch.Producer{ID: 7}, Transactional: true}, value)
 }
 
-func (l *batches) endTxn(outcome recordbatch.ControlType) {
-	o := recordbatch.Options{BaseOffset: l.end(), Producer: &recordbatch.Producer{ID: 7}}
-	l.all = append(l.all, recordbatch.NewMarkerBatch(o, 1, recordbatch.Marker{Type: outcome}))
+func (ba *batches) endTxn(outcome recordbatch.ControlType) {
+	o := recordbatch.Options{BaseOffset: ba.end(), Producer: &recordbatch.Producer{ID: 7}}
+	ba.all = append(ba.all, recordbatch.NewMarkerBatch(o, 1, recordbatch.Marker{Type: outcome}))
 }
 
-func (l *batches) remove(offsets ...cluster.Offset) {
-	l.all = slices.DeleteFunc(l.all, func(b recordbatch.Batch) bool { return slices.Contains(offsets, b.BaseOffset()) })
+func (ba *batches) remove(offsets ...cluster.Offset) {
+	ba.all = slices.DeleteFunc(ba.all, func(b recordbatch.Batch) bool { return slices.Contains(offsets, b.BaseOffset()) })
 }
 
-func (l *batches) empty(offset cluster.Offset) {
-	i := len(l.all) - len(l.from(offset))
-	l.all[i] = l.all[i].AppendWithoutRecords(nil)
+func (ba *batches) empty(offset cluster.Offset) {
+	i := len(ba.all) - len(ba.from(offset))
+	ba.all[i] = ba.all[i].AppendWithoutRecords(nil)
 }
 
 // world is a scripted source with a topic of two partitions, and the broker that mirrors it. A test holds mu except

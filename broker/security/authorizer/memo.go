@@ -18,21 +18,21 @@ type TopicCache struct {
 }
 
 // May is Rights.May on a topic, with allowed operations cached.
-func (m *TopicCache) May(r Rights, op access.Operation, topic string) bool {
+func (t *TopicCache) May(r Rights, op access.Operation, topic string) bool {
 	if r.Authorizer == nil {
 		return true
 	}
-	// The ACLs are read before the decision, so an entry is never older than m.acls.
-	if acls := r.Authorizer.acls(); m.topics == nil || m.acls != acls || m.principal != r.Principal {
-		*m = TopicCache{acls: acls, principal: r.Principal, topics: map[string]uint32{}}
+	// The ACLs are read before the decision, so an entry is never older than t.acls.
+	if acls := r.Authorizer.acls(); t.topics == nil || t.acls != acls || t.principal != r.Principal {
+		*t = TopicCache{acls: acls, principal: r.Principal, topics: map[string]uint32{}}
 	}
-	held, bit := m.topics[topic], uint32(1)<<op
+	held, bit := t.topics[topic], uint32(1)<<op
 	switch {
 	case held&bit != 0:
 	case !r.Has(op, access.Topic, topic):
 		return r.May(op, access.Topic, topic)
-	case len(m.topics) < cachedTopicsMax:
-		m.topics[strings.Clone(topic)] = held | bit
+	case len(t.topics) < cachedTopicsMax:
+		t.topics[strings.Clone(topic)] = held | bit
 	}
 	return true
 }

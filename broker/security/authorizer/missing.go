@@ -38,27 +38,27 @@ type denialCounts struct {
 	dropped     int64
 }
 
-func (m *denialCounts) add(q Question) {
+func (d *denialCounts) add(q Question) {
 	// Skip these client-chosen names, because an ACL suggested for them would act as a wildcard.
 	if q.Name == access.Wildcard || q.Name == "" || q.Principal == anyUser {
 		return
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if count := m.counts[q]; count != nil {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if count := d.counts[q]; count != nil {
 		*count++
 		return
 	}
-	if m.counts == nil {
-		m.counts, m.byPrincipal = map[Question]*int64{}, map[string]int{}
+	if d.counts == nil {
+		d.counts, d.byPrincipal = map[Question]*int64{}, map[string]int{}
 	}
-	if len(m.counts) >= missingRightsMax || m.byPrincipal[q.Principal] >= missingRightsPerPrincipalMax || len(q.Name) > resourceNameBytesMax {
-		m.dropped++
+	if len(d.counts) >= missingRightsMax || d.byPrincipal[q.Principal] >= missingRightsPerPrincipalMax || len(q.Name) > resourceNameBytesMax {
+		d.dropped++
 		return
 	}
 	q.Name = strings.Clone(q.Name) // the name may point into a request's buffer
-	m.counts[q] = new(int64(1))
-	m.byPrincipal[q.Principal]++
+	d.counts[q] = new(int64(1))
+	d.byPrincipal[q.Principal]++
 }
 
 // MissingRights returns the missing rights in no order, and forgets those granted since.
@@ -87,14 +87,14 @@ func (a *Authorizer) MissingRights() (list MissingRights) {
 	return list
 }
 
-func (m *denialCounts) forget(q Question) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.counts[q] == nil {
+func (d *denialCounts) forget(q Question) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.counts[q] == nil {
 		return
 	}
-	delete(m.counts, q)
-	if m.byPrincipal[q.Principal]--; m.byPrincipal[q.Principal] == 0 {
-		delete(m.byPrincipal, q.Principal)
+	delete(d.counts, q)
+	if d.byPrincipal[q.Principal]--; d.byPrincipal[q.Principal] == 0 {
+		delete(d.byPrincipal, q.Principal)
 	}
 }

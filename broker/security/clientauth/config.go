@@ -82,20 +82,20 @@ func securityProtocolName(tls, usesSASL bool) string {
 }
 
 // Protocol returns the value of security.protocol.
-func (s Config) Protocol() string { return securityProtocolName(s.TLS, s.Mechanism != nil) }
+func (c Config) Protocol() string { return securityProtocolName(c.TLS, c.Mechanism != nil) }
 
 // DefaultPrincipal returns the principal that a broker with Kafka's default mapping gives this client, or "" if the
 // settings do not show it.
-func (s Config) DefaultPrincipal() (principal string, byCertificate bool) {
+func (c Config) DefaultPrincipal() (principal string, byCertificate bool) {
 	switch {
-	case s.Mechanism == nil && s.TLS && s.Stores.OwnPrincipal() != "":
-		return s.Stores.OwnPrincipal(), true
-	case s.Mechanism == nil:
+	case c.Mechanism == nil && c.TLS && c.Stores.OwnPrincipal() != "":
+		return c.Stores.OwnPrincipal(), true
+	case c.Mechanism == nil:
 		return "User:ANONYMOUS", false
-	case s.Mechanism.Name() == config.OAuthBearer || s.Mechanism.Name() == mskiam.Mechanism:
+	case c.Mechanism.Name() == config.OAuthBearer || c.Mechanism.Name() == mskiam.Mechanism:
 		return "", false
 	}
-	return "User:" + s.user, false
+	return "User:" + c.user, false
 }
 
 // Parse parses TLS and SASL settings, given by their Java or librdkafka names. Its errors contain no secrets.

@@ -10,13 +10,13 @@ import (
 )
 
 // Open connects to a Kafka listener, with TLS if the settings ask for it.
-func (s Config) Open(ctx context.Context, address string) (net.Conn, error) {
-	socket, err := s.dialSocket(ctx, address)
-	if err != nil || !s.TLS {
+func (c Config) Open(ctx context.Context, address string) (net.Conn, error) {
+	socket, err := c.dialSocket(ctx, address)
+	if err != nil || !c.TLS {
 		return socket, err
 	}
 	host, _, _ := net.SplitHostPort(address)
-	secured, err := s.Stores.Connect(ctx, socket, host)
+	secured, err := c.Stores.Connect(ctx, socket, host)
 	if err != nil {
 		_ = socket.Close()
 		return nil, &handshakeError{err}
@@ -29,15 +29,15 @@ type handshakeError struct{ error }
 
 func (e *handshakeError) Unwrap() error { return e.error }
 
-func (s Config) dialSocket(ctx context.Context, address string) (net.Conn, error) {
-	if s.Dial == nil {
+func (c Config) dialSocket(ctx context.Context, address string) (net.Conn, error) {
+	if c.Dial == nil {
 		socket, err := hostdial.Dial(ctx, new(net.Dialer), address)
 		if err != nil {
 			return retryLocalhost(ctx, address, err)
 		}
 		return socket, nil
 	}
-	socket, err := s.Dial(ctx, address)
+	socket, err := c.Dial(ctx, address)
 	if err != nil {
 		return nil, DialError(address, err)
 	}
@@ -72,7 +72,7 @@ func DialError(address string, err error) error {
 type hostPort string
 
 func (hostPort) Network() string  { return "tcp" }
-func (a hostPort) String() string { return string(a) }
+func (h hostPort) String() string { return string(h) }
 
 // ExplainedError marks an error whose text already names the remedy, so that callers add no advice.
 type ExplainedError struct {

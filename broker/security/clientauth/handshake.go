@@ -55,31 +55,31 @@ func (r *RefusedError) Unwrap() error {
 
 // Connect connects, logs in and asks which cluster the broker belongs to. The connection
 // that it returns is ready for the client library.
-func (s Config) Connect(ctx context.Context, address string) (net.Conn, *kmsg.MetadataResponse, error) {
-	if err := s.prepareIAM(ctx, address); err != nil {
+func (c Config) Connect(ctx context.Context, address string) (net.Conn, *kmsg.MetadataResponse, error) {
+	if err := c.prepareIAM(ctx, address); err != nil {
 		return nil, nil, err
 	}
 	// Version 4, of Kafka 0.11, is the first that can forbid the creation of topics.
 	req, meta := &kmsg.MetadataRequest{Version: 4, Topics: []kmsg.MetadataRequestTopic{}}, &kmsg.MetadataResponse{}
-	socket, err := s.dialAndRun(ctx, address, func(conn *handshakeConn) error {
-		if err := s.login(ctx, conn, address); err != nil {
+	socket, err := c.dialAndRun(ctx, address, func(conn *handshakeConn) error {
+		if err := c.login(ctx, conn, address); err != nil {
 			return err
 		}
 		return conn.roundTrip(req, meta)
 	})
-	if err != nil || s.Mechanism == nil {
+	if err != nil || c.Mechanism == nil {
 		return socket, meta, err
 	}
 	// Return a fresh connection: kgo can re-authenticate later only if it performed the first SASL login itself.
 	_ = socket.Close()
-	socket, err = s.Open(ctx, address)
+	socket, err = c.Open(ctx, address)
 	return socket, meta, err
 }
 
 // prepareIAM signs a login before there is a socket. So a mirror never dials a host that is not allowed,
 // and a wait for AWS's credentials is not blamed on the broker.
-func (s Config) prepareIAM(ctx context.Context, address string) error {
-	login, ok := s.Mechanism.(*mskiam.Login)
+func (c Config) prepareIAM(ctx context.Context, address string) error {
+	login, ok := c.Mechanism.(*mskiam.Login)
 	if !ok {
 		return nil
 	}
@@ -90,8 +90,8 @@ func (s Config) prepareIAM(ctx context.Context, address string) error {
 }
 
 // dialAndRun connects to address, calls talk, and returns the open connection. It fails if ctx ends first.
-func (s Config) dialAndRun(ctx context.Context, address string, talk func(*handshakeConn) error) (net.Conn, error) {
-	socket, err := s.Open(ctx, address)
+func (c Config) dialAndRun(ctx context.Context, address string, talk func(*handshakeConn) error) (net.Conn, error) {
+	socket, err := c.Open(ctx, address)
 	if err != nil {
 		if errors.As(err, new(*handshakeError)) && ctx.Err() != nil {
 			err = ErrNoAnswer
@@ -99,7 +99,7 @@ func (s Config) dialAndRun(ctx context.Context, address string, talk func(*hands
 		return nil, err
 	}
 	keep := context.AfterFunc(ctx, func() { _ = socket.Close() })
-	conn := &handshakeConn{socket: socket, clientID: s.ClientID}
+	conn := &handshakeConn{socket: socket, clientID: c.ClientID}
 	if err = conn.negotiate(); err == nil {
 		err = talk(conn)
 	}
@@ -113,11 +113,11 @@ func (s Config) dialAndRun(ctx context.Context, address string, talk func(*hands
 	return socket, nil
 }
 
-func (s Config) login(ctx context.Context, conn *handshakeConn, address string) error {
-	if s.Mechanism == nil {
+func (c Config) login(ctx context.Context, conn *handshakeConn, address string) error {
+	if c.Mechanism == nil {
 		return nil
 	}
-	name := s.Mechanism.Name()
+	name := c.Mechanism.Name()
 	var offer kmsg.SASLHandshakeResponse
 	switch err := conn.roundTrip(&kmsg.SASLHandshakeRequest{Version: 1, Mechanism: name}, &offer); {
 	case err != nil:
@@ -126,9 +126,9 @@ func (s Config) login(ctx context.Context, conn *handshakeConn, address string) 
 		return &RefusedError{code: kerr.UnsupportedSaslMechanism, error: fmt.Errorf("the listener at %s does not offer %s; set sasl.mechanism to one of %.200s",
 			address, name, textfile.QuoteUnprintable(strings.Join(offer.SupportedMechanisms, ", ")))}
 	case offer.ErrorCode != 0:
-		return s.wrongProtocolError(address, s.TLS, nil)
+		return c.wrongProtocolError(address, c.TLS, nil)
 	}
-	session, token, err := s.Mechanism.Authenticate(ctx, address)
+	session, token, err := c.Mechanism.Authenticate(ctx, address)
 	first := token
 	for done := false; err == nil && (!done || len(token) > 0); {
 		var answer kmsg.SASLAuthenticateResponse
@@ -136,7 +136,7 @@ func (s Config) login(ctx context.Context, conn *handshakeConn, address string) 
 			return err
 		}
 		if answer.ErrorCode != 0 {
-			return s.loginError(address, first, errors.New(*cmp.Or(answer.ErrorMessage, new("the broker gave no reason"))))
+			return c.loginError(address, first, errors.New(*cmp.Or(answer.ErrorMessage, new("the broker gave no reason"))))
 		}
 		if done {
 			break
@@ -144,16 +144,16 @@ func (s Config) login(ctx context.Context, conn *handshakeConn, address string) 
 		done, token, err = session.Challenge(answer.SASLAuthBytes)
 	}
 	if err != nil {
-		return s.loginError(address, first, err)
+		return c.loginError(address, first, err)
 	}
 	return nil
 }
 
 // loginError words the failure of a login that began with the given message.
-func (s Config) loginError(address string, message []byte, cause error) *RefusedError {
+func (c Config) loginError(address string, message []byte, cause error) *RefusedError {
 	refused := &RefusedError{Everywhere: true, code: kerr.SaslAuthenticationFailed}
-	name, reason := s.Mechanism.Name(), cause.Error()
-	remedy := "check the credentials in " + s.Flag
+	name, reason := c.Mechanism.Name(), cause.Error()
+	remedy := "check the credentials in " + c.Flag
 	// With PLAIN and OAUTHBEARER, the last word of the first message is secret.
 	words := strings.FieldsFunc(string(message), func(r rune) bool { return r <= ' ' })
 	secrets := words[max(len(words)-1, 0):]
@@ -177,7 +177,7 @@ func (s Config) loginError(address string, message []byte, cause error) *Refused
 
 // Diagnose returns the TLS or login failure that caused a Connect error, or nil. A listener with a
 // different security protocol just disconnects, so it probes the other protocols, without sending credentials.
-func (s Config) Diagnose(ctx context.Context, address string, err error) *RefusedError {
+func (c Config) Diagnose(ctx context.Context, address string, err error) *RefusedError {
 	if r, ok := errors.AsType[*RefusedError](err); ok {
 		return r
 	}
@@ -191,33 +191,33 @@ func (s Config) Diagnose(ctx context.Context, address string, err error) *Refuse
 	ctx, cancel := context.WithTimeout(ctx, protocolProbeTimeout)
 	defer cancel()
 	switch {
-	case !s.TLS && s.SpeaksTLS(ctx, address):
-		return &RefusedError{error: fmt.Errorf("the listener at %s uses TLS, but %s uses %s; give %s a file with security.protocol=SASL_SSL or SSL", address, s.Name, s.Protocol(), s.Flag)}
+	case !c.TLS && c.SpeaksTLS(ctx, address):
+		return &RefusedError{error: fmt.Errorf("the listener at %s uses TLS, but %s uses %s; give %s a file with security.protocol=SASL_SSL or SSL", address, c.Name, c.Protocol(), c.Flag)}
 	case handshake:
-		if offered, err := (Config{Dial: s.Dial, ClientID: s.ClientID}).probeSASLMechanisms(ctx, address); err == nil {
-			return s.wrongProtocolError(address, false, offered)
+		if offered, err := (Config{Dial: c.Dial, ClientID: c.ClientID}).probeSASLMechanisms(ctx, address); err == nil {
+			return c.wrongProtocolError(address, false, offered)
 		}
-	case s.Mechanism == nil:
-		if offered, _ := s.probeSASLMechanisms(ctx, address); len(offered) > 0 {
-			return s.wrongProtocolError(address, s.TLS, offered)
+	case c.Mechanism == nil:
+		if offered, _ := c.probeSASLMechanisms(ctx, address); len(offered) > 0 {
+			return c.wrongProtocolError(address, c.TLS, offered)
 		}
 	}
 	return nil
 }
 
-func (s Config) wrongProtocolError(address string, tls bool, mechanisms []string) *RefusedError {
+func (c Config) wrongProtocolError(address string, tls bool, mechanisms []string) *RefusedError {
 	speaks, login := securityProtocolName(tls, len(mechanisms) > 0), ""
 	if len(mechanisms) > 0 {
 		login = fmt.Sprintf(" and a login by %.200s", textfile.QuoteUnprintable(strings.Join(mechanisms, " or ")))
 	}
 	return &RefusedError{error: fmt.Errorf("the listener at %s uses %s, but %s uses %s; name another listener, or give %s a file with security.protocol=%[2]s%[6]s",
-		address, speaks, s.Name, s.Protocol(), s.Flag, login)}
+		address, speaks, c.Name, c.Protocol(), c.Flag, login)}
 }
 
 // probeSASLMechanisms returns the SASL mechanisms of a Kafka listener: none if it takes no login.
-func (s Config) probeSASLMechanisms(ctx context.Context, address string) ([]string, error) {
+func (c Config) probeSASLMechanisms(ctx context.Context, address string) ([]string, error) {
 	var offer kmsg.SASLHandshakeResponse
-	socket, err := s.dialAndRun(ctx, address, func(conn *handshakeConn) error {
+	socket, err := c.dialAndRun(ctx, address, func(conn *handshakeConn) error {
 		return conn.roundTrip(&kmsg.SASLHandshakeRequest{Version: 1}, &offer)
 	})
 	if err != nil {
@@ -231,8 +231,8 @@ func (s Config) probeSASLMechanisms(ctx context.Context, address string) ([]stri
 }
 
 // SpeaksTLS reports whether a listener answers a TLS ClientHello with a certificate or an alert.
-func (s Config) SpeaksTLS(ctx context.Context, address string) bool {
-	socket, err := s.dialSocket(ctx, address)
+func (c Config) SpeaksTLS(ctx context.Context, address string) bool {
+	socket, err := c.dialSocket(ctx, address)
 	if err != nil {
 		return false
 	}

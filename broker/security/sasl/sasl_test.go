@@ -168,7 +168,7 @@ func TestAnUnknownUserGetsTheSameSaltOnEveryNode(t *testing.T) {
 
 type roundTrip func(*http.Request) (*http.Response, error)
 
-func (f roundTrip) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
+func (rt roundTrip) RoundTrip(r *http.Request) (*http.Response, error) { return rt(r) }
 
 // testKeys holds the Ed25519 key of RFC 8037, and a symmetric key.
 const (

@@ -59,19 +59,19 @@ func (s *Service) scramServer(m *mechanism) func(bool) exchangeStep {
 	}
 }
 
-func (x *scramExchange) step(_ context.Context, token []byte) ([]byte, identity, error) {
+func (s *scramExchange) step(_ context.Context, token []byte) ([]byte, identity, error) {
 	if len(token) > scramMessageBytesMax {
-		return nil, x.id, errMalformed
+		return nil, s.id, errMalformed
 	}
-	next := x.handleClientFinal
-	if x.transcript == "" {
-		next = x.handleClientFirst
+	next := s.handleClientFinal
+	if s.transcript == "" {
+		next = s.handleClientFirst
 	}
 	reply, err := next(string(token))
-	return []byte(reply), x.id, err
+	return []byte(reply), s.id, err
 }
 
-func (x *scramExchange) handleClientFirst(message string) (string, error) {
+func (s *scramExchange) handleClientFirst(message string) (string, error) {
 	m := clientFirst.FindStringSubmatch(message)
 	if m == nil {
 		return "", errMalformed
@@ -88,15 +88,15 @@ func (x *scramExchange) handleClientFirst(message string) (string, error) {
 	case actsAs != "" && actsAs != user:
 		return "", errAuthzIDMismatch
 	}
-	x.credential, x.id = x.find(unescape(user))
-	reply := fmt.Sprintf("r=%s%s,s=%s,i=%d", nonce, x.serverNonce, encode(x.credential.Salt), x.credential.Iterations)
-	x.header = header
-	x.clientNonce = nonce
-	x.transcript = bare + "," + reply + ","
+	s.credential, s.id = s.find(unescape(user))
+	reply := fmt.Sprintf("r=%s%s,s=%s,i=%d", nonce, s.serverNonce, encode(s.credential.Salt), s.credential.Iterations)
+	s.header = header
+	s.clientNonce = nonce
+	s.transcript = bare + "," + reply + ","
 	return reply, nil
 }
 
-func (x *scramExchange) handleClientFinal(message string) (string, error) {
+func (s *scramExchange) handleClientFinal(message string) (string, error) {
 	m := clientFinal.FindStringSubmatch(message)
 	if m == nil {
 		return "", errMalformed
@@ -104,31 +104,31 @@ func (x *scramExchange) handleClientFinal(message string) (string, error) {
 	signed := m[1]
 	binding := m[2]
 	nonce := m[3]
-	whole := x.clientNonce + x.serverNonce
-	hash := x.credential.Mechanism.Hash()
+	whole := s.clientNonce + s.serverNonce
+	hash := s.credential.Mechanism.Hash()
 	proof, err := base64.StdEncoding.DecodeString(m[4])
 	if err != nil || len(proof) != hash().Size() {
 		return "", errMalformed
 	}
-	bindingMatches := binding == encode([]byte(x.header))
-	nonceMatches := nonce == whole || nonce == x.clientNonce+whole // older librdkafka repeats the client nonce
+	bindingMatches := binding == encode([]byte(s.header))
+	nonceMatches := nonce == whole || nonce == s.clientNonce+whole // older librdkafka repeats the client nonce
 	if !bindingMatches || !nonceMatches {
 		return "", errMalformed
 	}
 	sign := func(key []byte) []byte {
 		mac := hmac.New(hash, key)
-		mac.Write([]byte(x.transcript + signed))
+		mac.Write([]byte(s.transcript + signed))
 		return mac.Sum(nil)
 	}
-	subtle.XORBytes(proof, proof, sign(x.credential.StoredKey)) // proof now holds ClientKey
+	subtle.XORBytes(proof, proof, sign(s.credential.StoredKey)) // proof now holds ClientKey
 	stored := hash()
 	stored.Write(proof)
-	switch same := hmac.Equal(stored.Sum(nil), x.credential.StoredKey); {
-	case x.id.user == "":
+	switch same := hmac.Equal(stored.Sum(nil), s.credential.StoredKey); {
+	case s.id.user == "":
 		return "", errUnknownUser
 	case !same:
 		return "", errWrongPassword
 	}
-	x.id.proven = true
-	return "v=" + encode(sign(x.credential.ServerKey)), nil
+	s.id.proven = true
+	return "v=" + encode(sign(s.credential.ServerKey)), nil
 }

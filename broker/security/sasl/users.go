@@ -61,17 +61,17 @@ type nodeCredential struct {
 
 // credential derives the node's credential with the salt and iterations that clients are
 // shown for that name. Other values would reveal that the user exists.
-func (o *nodeCredential) credential(saltSource access.Credential) access.Credential {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if o.last.Iterations != saltSource.Iterations || !bytes.Equal(o.last.Salt, saltSource.Salt) {
-		salted, err := saltSource.Mechanism.SaltedPassword(o.password, saltSource.Salt, saltSource.Iterations)
+func (n *nodeCredential) credential(saltSource access.Credential) access.Credential {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.last.Iterations != saltSource.Iterations || !bytes.Equal(n.last.Salt, saltSource.Salt) {
+		salted, err := saltSource.Mechanism.SaltedPassword(n.password, saltSource.Salt, saltSource.Iterations)
 		if err != nil { // a salt that FIPS mode refuses
 			return access.Credential{Mechanism: saltSource.Mechanism, Iterations: saltSource.Iterations, Salt: saltSource.Salt}
 		}
-		o.last = access.NewCredential(o.user, saltSource.Mechanism, saltSource.Iterations, saltSource.Salt, salted)
+		n.last = access.NewCredential(n.user, saltSource.Mechanism, saltSource.Iterations, saltSource.Salt, salted)
 	}
-	return o.last
+	return n.last
 }
 
 // UsersChanged closes each connection that logged in with a deleted SCRAM credential.

@@ -84,17 +84,17 @@ type CompactionBacklog struct {
 }
 
 // Overdue reports whether max.compaction.lag.ms is exceeded.
-func (d CompactionBacklog) Overdue(now time.Time) bool {
-	return !d.OverdueAt.IsZero() && now.After(d.OverdueAt)
+func (c CompactionBacklog) Overdue(now time.Time) bool {
+	return !c.OverdueAt.IsZero() && now.After(c.OverdueAt)
 }
 
-// MoreUrgentThan reports whether d's log should be compacted before other's. The log that is
+// MoreUrgentThan reports whether c's log should be compacted before other's. The log that is
 // overdue longer goes first, then the dirtier log.
-func (d CompactionBacklog) MoreUrgentThan(other CompactionBacklog, now time.Time) bool {
+func (c CompactionBacklog) MoreUrgentThan(other CompactionBacklog, now time.Time) bool {
 	if other.Overdue(now) {
-		return d.Overdue(now) && d.OverdueAt.Before(other.OverdueAt)
+		return c.Overdue(now) && c.OverdueAt.Before(other.OverdueAt)
 	}
-	return d.Overdue(now) || d.Ratio > other.Ratio
+	return c.Overdue(now) || c.Ratio > other.Ratio
 }
 
 // MeasureBacklog measures the uncompacted part of a log and decides whether a pass is

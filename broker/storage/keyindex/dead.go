@@ -77,29 +77,29 @@ type deadOffsetIterator struct {
 	rest   []byte
 }
 
-func (r *deadOffsetIterator) next() (ended bool, err error) {
-	if len(r.rest) == 0 {
+func (d *deadOffsetIterator) next() (ended bool, err error) {
+	if len(d.rest) == 0 {
 		return true, nil
 	}
-	delta, n := binary.Uvarint(r.rest)
+	delta, n := binary.Uvarint(d.rest)
 	if n <= 0 || delta == 0 {
 		return true, fmt.Errorf("%w: a list of dead offsets", ErrCorrupt)
 	}
-	r.offset += cluster.Offset(delta)
-	r.rest = r.rest[n:]
+	d.offset += cluster.Offset(delta)
+	d.rest = d.rest[n:]
 	return false, nil
 }
 
 // deadOffsetIteratorHeap is a min-heap of lists, ordered by their current offset.
 type deadOffsetIteratorHeap []*deadOffsetIterator
 
-func (r deadOffsetIteratorHeap) Len() int           { return len(r) }
-func (r deadOffsetIteratorHeap) Less(i, j int) bool { return r[i].offset < r[j].offset }
-func (r deadOffsetIteratorHeap) Swap(i, j int)      { r[i], r[j] = r[j], r[i] }
-func (r *deadOffsetIteratorHeap) Push(x any)        { *r = append(*r, x.(*deadOffsetIterator)) }
-func (r *deadOffsetIteratorHeap) Pop() any {
-	old := *r
+func (d deadOffsetIteratorHeap) Len() int           { return len(d) }
+func (d deadOffsetIteratorHeap) Less(i, j int) bool { return d[i].offset < d[j].offset }
+func (d deadOffsetIteratorHeap) Swap(i, j int)      { d[i], d[j] = d[j], d[i] }
+func (d *deadOffsetIteratorHeap) Push(x any)        { *d = append(*d, x.(*deadOffsetIterator)) }
+func (d *deadOffsetIteratorHeap) Pop() any {
+	old := *d
 	last := old[len(old)-1]
-	*r = old[:len(old)-1]
+	*d = old[:len(old)-1]
 	return last
 }

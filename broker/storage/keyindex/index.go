@@ -44,11 +44,11 @@ type Index struct {
 
 // Claim reserves a partition's index until release is called, and fails if it is already reserved. It keeps local
 // compaction, remote compaction and Drop from using one index concurrently when a topic's settings change during a pass.
-func (x *Index) Claim(tp cluster.TopicPartition) (release func(), ok bool) {
-	if _, taken := x.claimed.LoadOrStore(tp, nil); taken {
+func (i *Index) Claim(tp cluster.TopicPartition) (release func(), ok bool) {
+	if _, taken := i.claimed.LoadOrStore(tp, nil); taken {
 		return nil, false
 	}
-	return func() { x.claimed.Delete(tp) }, true
+	return func() { i.claimed.Delete(tp) }, true
 }
 
 // Open opens the database, replacing it with an empty one if that fails.
@@ -71,71 +71,71 @@ func Open(cfg Config) (*Index, error) {
 	return x, nil
 }
 
-func (x *Index) open() (*store.DB, error) {
+func (i *Index) open() (*store.DB, error) {
 	return store.Open(store.Config{
-		FS: x.cfg.FS, Dir: x.cfg.Dir, Logger: x.cfg.Logger, Fatal: x.cfg.Fatal, CacheBytes: x.cfg.CacheBytes, MemTableBytes: x.cfg.MemTableBytes,
+		FS: i.cfg.FS, Dir: i.cfg.Dir, Logger: i.cfg.Logger, Fatal: i.cfg.Fatal, CacheBytes: i.cfg.CacheBytes, MemTableBytes: i.cfg.MemTableBytes,
 		Background: true, Rebuildable: true,
 	})
 }
 
 // recreateDB replaces any existing database with an empty one.
-func (x *Index) recreateDB() (*store.DB, error) {
-	if err := x.cfg.FS.RemoveAll(x.cfg.Dir); err != nil {
+func (i *Index) recreateDB() (*store.DB, error) {
+	if err := i.cfg.FS.RemoveAll(i.cfg.Dir); err != nil {
 		return nil, fmt.Errorf("key index: %w", err)
 	}
-	db, err := x.open()
+	db, err := i.open()
 	if err != nil {
 		return nil, fmt.Errorf("key index: %w", err)
 	}
 	return db, nil
 }
 
-func (x *Index) currentDB() *store.DB {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	return x.mu.db
+func (i *Index) currentDB() *store.DB {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	return i.mu.db
 }
 
 // ResetIfCorrupt replaces the database if err indicates corruption, and reports whether
 // it did. Every Partition of the old database then returns store.ErrClosed.
-func (x *Index) ResetIfCorrupt(err error) bool {
+func (i *Index) ResetIfCorrupt(err error) bool {
 	var corrupt *store.CorruptError
 	if !errors.As(err, &corrupt) && !errors.Is(err, ErrCorrupt) {
 		return false
 	}
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if x.mu.closed {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	if i.mu.closed {
 		return false
 	}
-	x.cfg.Logger.Error("key index is corrupt and is made anew from the logs", "dir", x.cfg.Dir, "err", err)
-	if err := x.mu.db.Close(); err != nil {
-		x.cfg.Logger.Warn("key index did not close", "err", err)
+	i.cfg.Logger.Error("key index is corrupt and is made anew from the logs", "dir", i.cfg.Dir, "err", err)
+	if err := i.mu.db.Close(); err != nil {
+		i.cfg.Logger.Warn("key index did not close", "err", err)
 	}
-	db, err := x.recreateDB()
+	db, err := i.recreateDB()
 	if err != nil {
-		x.cfg.Logger.Error("key index cannot be made anew: nothing is compacted until the next start", "err", err)
+		i.cfg.Logger.Error("key index cannot be made anew: nothing is compacted until the next start", "err", err)
 		return false
 	}
-	x.mu.db = db
+	i.mu.db = db
 	return true
 }
 
 // Close closes the database, which invalidates every open Partition. Idempotent.
-func (x *Index) Close() error {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	x.mu.closed = true
-	return x.mu.db.Close()
+func (i *Index) Close() error {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.mu.closed = true
+	return i.mu.db.Close()
 }
 
 // DiskBytes is the size of the database.
-func (x *Index) DiskBytes() int64 { return x.currentDB().Stats().DiskBytes }
+func (i *Index) DiskBytes() int64 { return i.currentDB().Stats().DiskBytes }
 
 // Partitions lists the partitions that have a key index.
-func (x *Index) Partitions() ([]cluster.TopicPartition, error) {
+func (i *Index) Partitions() ([]cluster.TopicPartition, error) {
 	var out []cluster.TopicPartition
-	for e, err := range x.currentDB().Scan(store.KeyIndexMetaRange()) {
+	for e, err := range i.currentDB().Scan(store.KeyIndexMetaRange()) {
 		if err != nil {
 			return nil, err
 		}
@@ -147,13 +147,13 @@ func (x *Index) Partitions() ([]cluster.TopicPartition, error) {
 }
 
 // Drop deletes a partition's key index, unless a Claim holds it.
-func (x *Index) Drop(tp cluster.TopicPartition) error {
-	release, ok := x.Claim(tp)
+func (i *Index) Drop(tp cluster.TopicPartition) error {
+	release, ok := i.Claim(tp)
 	if !ok {
 		return nil
 	}
 	defer release()
-	p, err := x.load(tp)
+	p, err := i.load(tp)
 	if err != nil || p.meta.id == 0 {
 		return err
 	}
@@ -227,8 +227,8 @@ func decodeMeta(b []byte) (meta, error) {
 }
 
 // Open returns a partition's key index. A new index, or one of an older version, has position NoOffset and must be Reset.
-func (x *Index) Open(tp cluster.TopicPartition) (*Partition, error) {
-	p, err := x.load(tp)
+func (i *Index) Open(tp cluster.TopicPartition) (*Partition, error) {
+	p, err := i.load(tp)
 	if err != nil || p.meta.id == 0 {
 		return p, err
 	}
@@ -245,8 +245,8 @@ func (x *Index) Open(tp cluster.TopicPartition) (*Partition, error) {
 	return p, nil
 }
 
-func (x *Index) load(tp cluster.TopicPartition) (*Partition, error) {
-	p := &Partition{index: x, db: x.currentDB(), tp: tp, meta: meta{position: Position{cluster.NoOffset, cluster.NoLeaderEpoch}}}
+func (i *Index) load(tp cluster.TopicPartition) (*Partition, error) {
+	p := &Partition{index: i, db: i.currentDB(), tp: tp, meta: meta{position: Position{cluster.NoOffset, cluster.NoLeaderEpoch}}}
 	value, ok, err := p.db.Get(store.KeyIndexMetaKey(tp))
 	if err == nil && ok {
 		p.meta, err = decodeMeta(value)
@@ -288,9 +288,9 @@ func (p *Partition) Reset(at cluster.Offset) error {
 }
 
 // nextID allocates an index id that has never been used.
-func (x *Index) nextID(db *store.DB) (uint32, error) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
+func (i *Index) nextID(db *store.DB) (uint32, error) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
 	next := uint32(1)
 	value, ok, err := db.Get(store.NextKeyIndexIDKey())
 	if err != nil {

@@ -50,51 +50,51 @@ func newTwin() *twin {
 }
 
 // batch makes a random batch, and takes it in.
-func (w *twin) batch(rng *rand.Rand, keys int) (recordbatch.Batch, bool) {
-	w.next += cluster.Offset(rng.IntN(3)) // holes
-	o := recordbatch.Options{BaseOffset: w.next, Transactional: rng.IntN(4) == 0, LeaderEpoch: 7}
+func (tw *twin) batch(rng *rand.Rand, keys int) (recordbatch.Batch, bool) {
+	tw.next += cluster.Offset(rng.IntN(3)) // holes
+	o := recordbatch.Options{BaseOffset: tw.next, Transactional: rng.IntN(4) == 0, LeaderEpoch: 7}
 	b := recordbatch.NewBuilder(o)
 	aborted := o.Transactional && rng.IntN(2) == 0
 	for range 1 + rng.IntN(10) {
-		w.record(rng, b, keys, aborted)
+		tw.record(rng, b, keys, aborted)
 	}
 	batch := b.Build()
-	w.batches = append(w.batches, batch)
-	w.aborted[batch.BaseOffset()] = aborted
+	tw.batches = append(tw.batches, batch)
+	tw.aborted[batch.BaseOffset()] = aborted
 	return batch, aborted
 }
 
-func (w *twin) record(rng *rand.Rand, b *recordbatch.Builder, keys int, aborted bool) {
-	at := w.next
-	w.next++
+func (tw *twin) record(rng *rand.Rand, b *recordbatch.Builder, keys int, aborted bool) {
+	at := tw.next
+	tw.next++
 	var value []byte
 	if rng.IntN(4) > 0 {
 		value = make([]byte, rng.IntN(30))
 	}
 	if rng.IntN(20) == 0 {
 		b.Add(1, nil, value)
-		w.dead[at] = true
+		tw.dead[at] = true
 		return
 	}
 	key := fmt.Sprint("key-", rng.IntN(keys))
 	b.Add(1, []byte(key), value)
 	if aborted {
-		w.dead[at] = true
+		tw.dead[at] = true
 		return
 	}
-	if old, ok := w.latest[key]; ok {
-		w.dead[old] = true
+	if old, ok := tw.latest[key]; ok {
+		tw.dead[old] = true
 	}
-	w.latest[key] = at
+	tw.latest[key] = at
 }
 
 // check compares counts and lists of the dead with the twin's.
-func (w *twin) check(t *testing.T, p *Partition) {
+func (tw *twin) check(t *testing.T, p *Partition) {
 	t.Helper()
-	require.Equal(t, int64(len(w.latest)), p.Keys())
-	for _, s := range w.segments {
+	require.Equal(t, int64(len(tw.latest)), p.Keys())
+	for _, s := range tw.segments {
 		var want []cluster.Offset
-		for o := range w.dead {
+		for o := range tw.dead {
 			if o >= s[0] && o < s[1] {
 				want = append(want, o)
 			}
@@ -110,7 +110,7 @@ func (w *twin) check(t *testing.T, p *Partition) {
 		require.True(t, ok)
 		require.Equal(t, int64(len(want)), known.DeadRecords)
 		var records, bytes, deadBytes, tombstones int64
-		for _, b := range w.batches {
+		for _, b := range tw.batches {
 			if b.BaseOffset() < s[0] || b.BaseOffset() >= s[1] {
 				continue
 			}
@@ -118,7 +118,7 @@ func (w *twin) check(t *testing.T, p *Partition) {
 				require.NoError(t, err)
 				records++
 				bytes += int64(r.Bytes)
-				if w.dead[r.Offset] {
+				if tw.dead[r.Offset] {
 					deadBytes += int64(r.Bytes)
 				} else if r.Tombstone {
 					tombstones++

@@ -26,49 +26,49 @@ type KeyRemoval struct {
 func (p *Partition) BeginKeyRemoval() *KeyRemoval { return &KeyRemoval{p: p} }
 
 // AddKey adds a key whose latest record is a dropped tombstone.
-func (f *KeyRemoval) AddKey(key []byte) error {
-	f.hashes = append(f.hashes, f.p.meta.secret.sum(key))
-	if len(f.hashes) < removalKeysMax {
+func (k *KeyRemoval) AddKey(key []byte) error {
+	k.hashes = append(k.hashes, k.p.meta.secret.sum(key))
+	if len(k.hashes) < removalKeysMax {
 		return nil
 	}
-	b := f.p.db.NewWriteBatch()
+	b := k.p.db.NewWriteBatch()
 	defer func() { _ = b.Close() }()
-	if f.spilledLists == 0 {
-		b.DeleteRange(store.KeyIndexPendingDeleteRange(f.p.meta.id))
+	if k.spilledLists == 0 {
+		b.DeleteRange(store.KeyIndexPendingDeleteRange(k.p.meta.id))
 	}
-	b.Set(store.KeyIndexPendingDeleteKey(f.p.meta.id, f.spilledLists), f.drainHashes())
-	f.spilledLists++
+	b.Set(store.KeyIndexPendingDeleteKey(k.p.meta.id, k.spilledLists), k.drainHashes())
+	k.spilledLists++
 	return b.Commit(store.NoSync)
 }
 
 // drainHashes returns the buffered hashes as a sorted list and empties the buffer.
-func (f *KeyRemoval) drainHashes() []byte {
-	slices.SortFunc(f.hashes, hash.compare)
-	list := make([]byte, 0, len(f.hashes)*hashBytes)
-	for _, h := range f.hashes {
+func (k *KeyRemoval) drainHashes() []byte {
+	slices.SortFunc(k.hashes, hash.compare)
+	list := make([]byte, 0, len(k.hashes)*hashBytes)
+	for _, h := range k.hashes {
 		list = h.append(list)
 	}
-	f.hashes = f.hashes[:0]
+	k.hashes = k.hashes[:0]
 	return list
 }
 
 // Commit removes the keys. Call it after the rewrite has committed, and before the
 // index is fed again.
-func (f *KeyRemoval) Commit() error {
-	for ; f.spilledLists > 0; f.spilledLists-- {
-		at := store.KeyIndexPendingDeleteKey(f.p.meta.id, f.spilledLists-1)
-		list, _, err := f.p.db.Get(at)
+func (k *KeyRemoval) Commit() error {
+	for ; k.spilledLists > 0; k.spilledLists-- {
+		at := store.KeyIndexPendingDeleteKey(k.p.meta.id, k.spilledLists-1)
+		list, _, err := k.p.db.Get(at)
 		if err != nil {
 			return err
 		}
 		if len(list) != removalKeysMax*hashBytes {
 			return fmt.Errorf("%w: a list of keys to forget", ErrCorrupt)
 		}
-		if err := f.p.deleteKeys(list, at); err != nil {
+		if err := k.p.deleteKeys(list, at); err != nil {
 			return err
 		}
 	}
-	return f.p.deleteKeys(f.drainHashes(), nil)
+	return k.p.deleteKeys(k.drainHashes(), nil)
 }
 
 // deleteKeys deletes the keys in a list of hashes, and the list itself if it was spilled.

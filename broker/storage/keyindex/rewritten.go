@@ -22,8 +22,8 @@ func NewSegmentCounter(base cluster.Offset) *SegmentCounter {
 }
 
 // Add counts a batch with its filter result.
-func (t *SegmentCounter) Add(b recordbatch.Batch, f recordbatch.FilterResult) {
-	s := &t.segment
+func (c *SegmentCounter) Add(b recordbatch.Batch, f recordbatch.FilterResult) {
+	s := &c.segment
 	s.Transactions = s.Transactions || b.IsTransactional() || b.IsControl()
 	if b.RecordCount() == 0 {
 		s.Emptied++
@@ -41,10 +41,10 @@ func (t *SegmentCounter) Add(b recordbatch.Batch, f recordbatch.FilterResult) {
 }
 
 // Base is the base offset of the segment.
-func (t *SegmentCounter) Base() cluster.Offset { return t.segment.Base }
+func (c *SegmentCounter) Base() cluster.Offset { return c.segment.Base }
 
 // Segment returns the counts.
-func (t *SegmentCounter) Segment() Segment { return t.segment }
+func (c *SegmentCounter) Segment() Segment { return c.segment }
 
 // ReplaceSegments replaces the counts of the segments with a base offset in [first, next) by
 // those of their fully compacted replacements, given in order. If this update is lost,
@@ -98,58 +98,58 @@ func (p *Partition) BeginRecount(base, next cluster.Offset, bytes, memoryBytes i
 
 // Add counts a batch by the rules of Feed.Add. It ignores batches at or above the
 // index's position.
-func (c *Recount) Add(b recordbatch.Batch, aborted bool) error {
-	if b.BaseOffset() >= c.p.meta.position.Offset {
+func (r *Recount) Add(b recordbatch.Batch, aborted bool) error {
+	if b.BaseOffset() >= r.p.meta.position.Offset {
 		return nil
 	}
-	_, err := c.p.countBatch(&c.segment, &c.decoder, b, aborted,
-		func(h hash, l latestRecord) { c.slots = append(c.slots, newSlot(h, l)) },
-		func(l latestRecord) { c.dead = append(c.dead, l.offset) })
-	if err != nil || len(c.slots)+len(c.dead) < c.max {
+	_, err := r.p.countBatch(&r.segment, &r.decoder, b, aborted,
+		func(h hash, l latestRecord) { r.slots = append(r.slots, newSlot(h, l)) },
+		func(l latestRecord) { r.dead = append(r.dead, l.offset) })
+	if err != nil || len(r.slots)+len(r.dead) < r.max {
 		return err
 	}
-	return c.storeDeadOffsets()
+	return r.storeDeadOffsets()
 }
 
 // storeDeadOffsets looks up the buffered keys in the index, and stores the offsets of the records that turn out to be removable.
-func (c *Recount) storeDeadOffsets() error {
-	if !c.begun {
+func (r *Recount) storeDeadOffsets() error {
+	if !r.begun {
 		// Delete the segment's stored counts and offset lists first. Commit stores the new counts.
-		c.begun = true
-		b := c.p.db.NewWriteBatch()
+		r.begun = true
+		b := r.p.db.NewWriteBatch()
 		defer func() { _ = b.Close() }()
-		b.DeleteRange(store.KeyIndexSupersededOffsetsRange(c.p.meta.id, c.segment.Base, c.segment.Base+1))
-		b.Delete(store.KeyIndexSegmentKey(c.p.meta.id, c.segment.Base))
+		b.DeleteRange(store.KeyIndexSupersededOffsetsRange(r.p.meta.id, r.segment.Base, r.segment.Base+1))
+		b.Delete(store.KeyIndexSegmentKey(r.p.meta.id, r.segment.Base))
 		if err := b.Commit(store.NoSync); err != nil {
 			return err
 		}
-		c.p.putSegment(c.segment)
+		r.p.putSegment(r.segment)
 	}
-	if err := c.lookUpKeys(); err != nil {
+	if err := r.lookUpKeys(); err != nil {
 		return err
 	}
-	b := c.p.db.NewWriteBatch()
+	b := r.p.db.NewWriteBatch()
 	defer func() { _ = b.Close() }()
-	c.p.writeDeadLists(batchWriter{b}, c.dead)
+	r.p.writeDeadLists(batchWriter{b}, r.dead)
 	if err := b.Commit(store.NoSync); err != nil {
 		return err
 	}
-	c.slots, c.dead = c.slots[:0], c.dead[:0]
+	r.slots, r.dead = r.slots[:0], r.dead[:0]
 	return nil
 }
 
-func (c *Recount) lookUpKeys() (err error) {
-	id := c.p.meta.id
-	slices.SortFunc(c.slots, func(a, b slot) int {
+func (r *Recount) lookUpKeys() (err error) {
+	id := r.p.meta.id
+	slices.SortFunc(r.slots, func(a, b slot) int {
 		return cmp.Or(a.hash.compare(b.hash), cmp.Compare(a.offset, b.offset))
 	})
-	seeker, err := c.p.db.NewSeeker(store.KeyIndexEntries(id))
+	seeker, err := r.p.db.NewSeeker(store.KeyIndexEntries(id))
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, seeker.Close()) }()
 	var key, text []byte
-	for i, s := range c.slots {
+	for i, s := range r.slots {
 		if i%recordsPerYield == 0 {
 			background.Yield()
 		}
@@ -167,24 +167,24 @@ func (c *Recount) lookUpKeys() (err error) {
 			return err
 		}
 		if l.offset > s.offset {
-			c.segment.countDead(s.latest())
-			c.dead = append(c.dead, s.offset)
+			r.segment.countDead(s.latest())
+			r.dead = append(r.dead, s.offset)
 		}
 	}
 	return nil
 }
 
 // Commit stores the counts.
-func (c *Recount) Commit() error {
-	if err := c.storeDeadOffsets(); err != nil {
+func (r *Recount) Commit() error {
+	if err := r.storeDeadOffsets(); err != nil {
 		return err
 	}
-	b := c.p.db.NewWriteBatch()
+	b := r.p.db.NewWriteBatch()
 	defer func() { _ = b.Close() }()
-	b.Set(store.KeyIndexSegmentKey(c.p.meta.id, c.segment.Base), c.segment.encode())
+	b.Set(store.KeyIndexSegmentKey(r.p.meta.id, r.segment.Base), r.segment.encode())
 	if err := b.Commit(store.NoSync); err != nil {
 		return err
 	}
-	c.p.putSegment(c.segment)
+	r.p.putSegment(r.segment)
 	return nil
 }

@@ -70,7 +70,7 @@ func errorsJoin(err, other error) error {
 }
 
 // run picks a run of flushed sealed segments.
-func (w *twin) run(l *Log, rng *rand.Rand) (first, next cluster.Offset, ok bool) {
+func (tw *twin) run(l *Log, rng *rand.Rand) (first, next cluster.Offset, ok bool) {
 	var sealed []SegmentInfo
 	for _, s := range l.Segments() {
 		if s.Sealed && s.Next <= l.FlushedOffset() {
@@ -86,13 +86,13 @@ func (w *twin) run(l *Log, rng *rand.Rand) (first, next cluster.Offset, ok bool)
 }
 
 // rewrite drops half of a run's batches.
-func (w *twin) rewrite(l *Log, rng *rand.Rand) error {
-	first, next, ok := w.run(l, rng)
+func (tw *twin) rewrite(l *Log, rng *rand.Rand) error {
+	first, next, ok := tw.run(l, rng)
 	if !ok {
 		return nil
 	}
 	drop := map[cluster.Offset]bool{}
-	for _, b := range w.batches {
+	for _, b := range tw.batches {
 		drop[b.BaseOffset()] = b.BaseOffset() >= first && b.BaseOffset() < next && rng.IntN(2) == 0
 	}
 	err := rewriteKeeping(l, first, next, 0, func(b recordbatch.Batch) bool { return !drop[b.BaseOffset()] })
@@ -102,7 +102,7 @@ func (w *twin) rewrite(l *Log, rng *rand.Rand) error {
 	if err != nil {
 		return err
 	}
-	w.batches = slices.DeleteFunc(w.batches, func(b recordbatch.Batch) bool { return drop[b.BaseOffset()] })
+	tw.batches = slices.DeleteFunc(tw.batches, func(b recordbatch.Batch) bool { return drop[b.BaseOffset()] })
 	return nil
 }
 

@@ -62,8 +62,8 @@ func (l *Log) OpenSpan(from, to cluster.Offset) (*Span, error) {
 }
 
 // ReadAt reads the batches as if they were one file.
-func (v *Span) ReadAt(p []byte, off int64) (n int, _ error) {
-	for _, r := range v.Regions {
+func (s *Span) ReadAt(p []byte, off int64) (n int, _ error) {
+	for _, r := range s.Regions {
 		if want := int(min(int64(len(p)-n), r.Bytes-off)); want > 0 {
 			got, err := r.ReadAt(p[n:n+want], off)
 			n += got

@@ -29,95 +29,95 @@ type twin struct {
 	rewrites bool
 }
 
-func (w *twin) truncate(end cluster.Offset) {
-	for i, b := range w.batches {
+func (tw *twin) truncate(end cluster.Offset) {
+	for i, b := range tw.batches {
 		if b.NextOffset() > end {
 			end = min(end, b.BaseOffset())
-			w.batches = w.batches[:i]
+			tw.batches = tw.batches[:i]
 			break
 		}
 	}
-	w.end = min(w.end, end)
-	if n := len(w.batches); n > 0 {
-		w.end = w.batches[n-1].NextOffset()
+	tw.end = min(tw.end, end)
+	if n := len(tw.batches); n > 0 {
+		tw.end = tw.batches[n-1].NextOffset()
 	} else {
-		w.end = w.start
+		tw.end = tw.start
 	}
-	w.epochs.TruncateFromEnd(w.end)
+	tw.epochs.TruncateFromEnd(tw.end)
 }
 
 // cutBelow forgets batches that a log which starts its files at local has lost.
-func (w *twin) cutBelow(local cluster.Offset) {
-	for len(w.batches) > 0 && w.batches[0].NextOffset() <= local {
-		w.batches = w.batches[1:]
+func (tw *twin) cutBelow(local cluster.Offset) {
+	for len(tw.batches) > 0 && tw.batches[0].NextOffset() <= local {
+		tw.batches = tw.batches[1:]
 	}
 }
 
 // newBatch makes a random batch for the end of the log, perhaps after a gap.
-func (w *twin) newBatch(rng *rand.Rand) recordbatch.Batch {
-	base := w.end
+func (tw *twin) newBatch(rng *rand.Rand) recordbatch.Batch {
+	base := tw.end
 	if rng.IntN(10) == 0 {
 		base += cluster.Offset(rng.IntN(50))
 	}
-	o := recordbatch.Options{LeaderEpoch: w.epoch}
+	o := recordbatch.Options{LeaderEpoch: tw.epoch}
 	if rng.IntN(20) == 0 { // compressing takes most of the time otherwise
 		o.Codec = recordbatch.Codec(rng.IntN(5))
 	}
 	n := 1 + rng.IntN(8)
-	if id := rng.IntN(6); id < len(w.next) {
-		o.Producer = &recordbatch.Producer{ID: cluster.ProducerID(id), BaseSequence: w.next[id]}
-		w.next[id] += int32(n)
+	if id := rng.IntN(6); id < len(tw.next) {
+		o.Producer = &recordbatch.Producer{ID: cluster.ProducerID(id), BaseSequence: tw.next[id]}
+		tw.next[id] += int32(n)
 	}
 	return batchOf(base, n, o)
 }
 
-func (w *twin) append(t *testing.T, l *Log, rng *rand.Rand) error {
+func (tw *twin) append(t *testing.T, l *Log, rng *rand.Rand) error {
 	var p []byte
-	end := w.end
-	kept := w.batches
-	epochs := w.epochs.Clone()
+	end := tw.end
+	kept := tw.batches
+	epochs := tw.epochs.Clone()
 	for range 1 + rng.IntN(3) {
-		b := w.newBatch(rng)
+		b := tw.newBatch(rng)
 		p = append(p, b...)
-		w.batches = append(w.batches, b)
-		w.end = b.NextOffset()
-		w.epochs.Assign(b.PartitionLeaderEpoch(), b.BaseOffset())
+		tw.batches = append(tw.batches, b)
+		tw.end = b.NextOffset()
+		tw.epochs.Assign(b.PartitionLeaderEpoch(), b.BaseOffset())
 	}
 	info, err := l.Append(p)
 	if err != nil {
-		w.batches, w.end, w.epochs = kept, end, *epochs
+		tw.batches, tw.end, tw.epochs = kept, end, *epochs
 		return err
 	}
-	require.Equal(t, w.end-1, info.Last)
+	require.Equal(t, tw.end-1, info.Last)
 	return nil
 }
 
-func (w *twin) check(t *testing.T, l *Log, rng *rand.Rand) {
+func (tw *twin) check(t *testing.T, l *Log, rng *rand.Rand) {
 	t.Helper()
-	require.Equal(t, w.end, l.EndOffset())
-	require.Equal(t, w.start, l.StartOffset())
-	require.Equal(t, w.epochs.Marshal(), l.Epochs().Marshal())
+	require.Equal(t, tw.end, l.EndOffset())
+	require.Equal(t, tw.start, l.StartOffset())
+	require.Equal(t, tw.epochs.Marshal(), l.Epochs().Marshal())
 	require.LessOrEqual(t, l.FlushedOffset(), l.EndOffset())
 	local := l.LocalStartOffset()
 	for range 4 {
-		if w.end < local {
+		if tw.end < local {
 			break
 		}
-		from := local + cluster.Offset(rng.Int64N(int64(w.end-local)+1))
-		bound := local + cluster.Offset(rng.Int64N(int64(w.end-local)+1))
+		from := local + cluster.Offset(rng.Int64N(int64(tw.end-local)+1))
+		bound := local + cluster.Offset(rng.Int64N(int64(tw.end-local)+1))
 		maxBytes, minOne := rng.IntN(6000), rng.IntN(2) == 0
 		s, err := l.Read(from, bound, maxBytes, minOne)
 		require.NoError(t, err)
-		requireBatches(t, expected(w.batches, from, bound, maxBytes, minOne), contents(t, s))
-		w.checkTime(t, l, from, bound)
+		requireBatches(t, expected(tw.batches, from, bound, maxBytes, minOne), contents(t, s))
+		tw.checkTime(t, l, from, bound)
 	}
 }
 
-func (w *twin) checkTime(t *testing.T, l *Log, o, bound cluster.Offset) {
+func (tw *twin) checkTime(t *testing.T, l *Log, o, bound cluster.Offset) {
 	t.Helper()
 	ts := startTime.UnixMilli() + int64(o)
 	want := cluster.NoOffset
-	for _, b := range w.batches {
+	for _, b := range tw.batches {
 		if b.LastOffset() >= o && want == cluster.NoOffset {
 			want = max(b.BaseOffset(), o, l.StartOffset())
 		}
@@ -132,40 +132,40 @@ func (w *twin) checkTime(t *testing.T, l *Log, o, bound cluster.Offset) {
 }
 
 // step does one random thing to both.
-func (w *twin) step(t *testing.T, l *Log, rng *rand.Rand) error {
+func (tw *twin) step(t *testing.T, l *Log, rng *rand.Rand) error {
 	switch n := rng.IntN(100); {
-	case w.rewrites && n < 6:
-		return w.rewrite(l, rng)
+	case tw.rewrites && n < 6:
+		return tw.rewrite(l, rng)
 	case n < 70:
-		return w.append(t, l, rng)
+		return tw.append(t, l, rng)
 	case n < 76:
 		_, err := l.Roll()
 		return err
 	case n < 84:
 		return l.Flush(context.Background())
 	case n < 90:
-		w.epoch++
-		l.AssignEpoch(w.epoch)
-		w.epochs.Assign(w.epoch, w.end)
+		tw.epoch++
+		l.AssignEpoch(tw.epoch)
+		tw.epochs.Assign(tw.epoch, tw.end)
 	case n < 95:
-		end := w.end - cluster.Offset(rng.Int64N(40))
+		end := tw.end - cluster.Offset(rng.Int64N(40))
 		if end < l.LocalStartOffset() {
 			return nil
 		}
 		err := l.TruncateTo(end)
 		if err == nil {
-			w.truncate(end)
+			tw.truncate(end)
 			// A leader enters its epoch again.
-			w.epochs.Assign(w.epoch, w.end)
-			l.AssignEpoch(w.epoch)
+			tw.epochs.Assign(tw.epoch, tw.end)
+			l.AssignEpoch(tw.epoch)
 		}
 		return err
 	case n < 98:
 		_, _, err := l.DeleteSealedBelow(l.LocalStartOffset() + cluster.Offset(rng.IntN(80)))
 		if err == nil {
-			w.start = max(w.start, l.Segments()[0].Base)
-			w.epochs.TruncateFromStart(w.start)
-			w.cutBelow(w.start)
+			tw.start = max(tw.start, l.Segments()[0].Base)
+			tw.epochs.TruncateFromStart(tw.start)
+			tw.cutBelow(tw.start)
 		}
 		return err
 	default:
@@ -246,38 +246,38 @@ func TestPowerLoss(t *testing.T) {
 }
 
 // recovered fits the twin to what a recovery found, if that is allowed.
-func (w *twin) recovered(t *testing.T, l *Log, flushed cluster.Offset) {
+func (tw *twin) recovered(t *testing.T, l *Log, flushed cluster.Offset) {
 	t.Helper()
 	require.GreaterOrEqual(t, l.EndOffset(), flushed, "L2: what was flushed is there")
-	require.LessOrEqual(t, l.EndOffset(), w.end)
+	require.LessOrEqual(t, l.EndOffset(), tw.end)
 	end := l.EndOffset()
-	if n := len(w.batches); end < w.end || n > 0 && w.batches[n-1].NextOffset() < w.end {
-		w.truncate(end)
+	if n := len(tw.batches); end < tw.end || n > 0 && tw.batches[n-1].NextOffset() < tw.end {
+		tw.truncate(end)
 	}
 	// A hole at the end of the log that no batch has closed is not remembered,
 	// unless a segment follows that begins after it.
-	if w.rewrites && l.ActiveBase() == end {
-		w.end = end
+	if tw.rewrites && l.ActiveBase() == end {
+		tw.end = end
 	}
-	require.Equal(t, end, w.end)
-	w.start = l.StartOffset()
-	w.cutBelow(w.start)
+	require.Equal(t, end, tw.end)
+	tw.start = l.StartOffset()
+	tw.cutBelow(tw.start)
 	// An epoch that wrote nothing is not remembered either.
 	var epochs leaderepoch.List
-	for _, b := range w.batches {
+	for _, b := range tw.batches {
 		epochs.Assign(b.PartitionLeaderEpoch(), b.BaseOffset())
 	}
-	epochs.TruncateFromStart(w.start)
+	epochs.TruncateFromStart(tw.start)
 	got := l.Epochs()
 	if e, ok := got.Latest(); ok && e.Start == end {
 		got.TruncateFromEnd(end)
 	}
 	for _, e := range epochs.Entries() {
-		at, ok := got.EpochAt(max(e.Start, w.start))
+		at, ok := got.EpochAt(max(e.Start, tw.start))
 		require.True(t, ok)
 		require.Equal(t, e.Epoch, at)
 	}
-	w.epochs = *l.Epochs()
+	tw.epochs = *l.Epochs()
 }
 
 // producersMatch compares the producer state with one made from the whole log.
@@ -363,10 +363,10 @@ func failCall(t *testing.T, i int64, cause error, kind disktest.OpKind) (passed 
 }
 
 // work is a fixed run of steps, stopped at the first error.
-func (w *twin) work(t *testing.T, l *Log, rng *rand.Rand) (flushed cluster.Offset, offline bool) {
+func (tw *twin) work(t *testing.T, l *Log, rng *rand.Rand) (flushed cluster.Offset, offline bool) {
 	l.AssignEpoch(0)
 	for range 24 {
-		err := w.step(t, l, rng)
+		err := tw.step(t, l, rng)
 		if err == nil && l.EndOffset() > 20 {
 			var s Slice
 			if s, err = l.Read(l.LocalStartOffset(), l.EndOffset(), 3000, true); err == nil {
@@ -377,7 +377,7 @@ func (w *twin) work(t *testing.T, l *Log, rng *rand.Rand) (flushed cluster.Offse
 			require.ErrorIs(t, err, disktest.ErrInjected)
 			if l.Err() != nil {
 				require.ErrorIs(t, l.Err(), ErrStorage)
-				_, again := l.Append(batchOf(l.EndOffset(), 1, recordbatch.Options{LeaderEpoch: w.epoch}))
+				_, again := l.Append(batchOf(l.EndOffset(), 1, recordbatch.Options{LeaderEpoch: tw.epoch}))
 				require.ErrorIs(t, again, ErrStorage, "sticky")
 				_, again = l.Read(l.LocalStartOffset(), l.EndOffset(), 1, true)
 				require.ErrorIs(t, again, ErrStorage)

@@ -84,10 +84,10 @@ func (w *Writers) flushLater(l *Log) {
 	}
 }
 
-func (p *writerEntry) remove() {
-	if p.in != nil {
-		p.in.Remove(p.at)
-		*p = writerEntry{}
+func (w *writerEntry) remove() {
+	if w.in != nil {
+		w.in.Remove(w.at)
+		*w = writerEntry{}
 	}
 }
 

@@ -45,22 +45,22 @@ func (c *counted) OpenReadOnly(name string) (disk.File, error) {
 	return c.count(c.FS.OpenReadOnly(name))
 }
 
-func (f *countedLog) WriteAt(p []byte, off int64) (int, error) {
-	defer f.dirty.Store(true)
-	return f.File.WriteAt(p, off)
+func (c *countedLog) WriteAt(p []byte, off int64) (int, error) {
+	defer c.dirty.Store(true)
+	return c.File.WriteAt(p, off)
 }
 
-func (f *countedLog) SyncData() error {
-	f.dirty.Store(false)
-	return f.File.SyncData()
+func (c *countedLog) SyncData() error {
+	c.dirty.Store(false)
+	return c.File.SyncData()
 }
 
-func (f *countedLog) Close() error {
-	f.fs.open.Add(-1)
-	if f.dirty.Load() {
-		f.fs.closedDirty.Add(1)
+func (c *countedLog) Close() error {
+	c.fs.open.Add(-1)
+	if c.dirty.Load() {
+		c.fs.closedDirty.Add(1)
 	}
-	return f.File.Close()
+	return c.File.Close()
 }
 
 // crowd is many logs that share few descriptors.

@@ -101,13 +101,13 @@ type Checkpoint struct {
 }
 
 // load reads the checkpoint file. A missing or malformed file is treated as empty.
-func (f *Checkpoint) load(fs disk.FS, name string) (malformed error, err error) {
-	f.fs = fs
-	f.name = name
-	f.offsets = map[Key]cluster.Offset{}
+func (c *Checkpoint) load(fs disk.FS, name string) (malformed error, err error) {
+	c.fs = fs
+	c.name = name
+	c.offsets = map[Key]cluster.Offset{}
 	data, err := disk.ReadFile(fs, name)
 	if errors.Is(err, os.ErrNotExist) {
-		f.absent = true
+		c.absent = true
 		return nil, nil
 	}
 	if err != nil {
@@ -117,132 +117,132 @@ func (f *Checkpoint) load(fs disk.FS, name string) (malformed error, err error) 
 	if err != nil {
 		return err, nil
 	}
-	f.offsets = offsets
+	c.offsets = offsets
 	return nil, nil
 }
 
 // Get returns the offset of a replica.
-func (f *Checkpoint) Get(k Key) (cluster.Offset, bool) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	o, ok := f.offsets[k]
+func (c *Checkpoint) Get(k Key) (cluster.Offset, bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	o, ok := c.offsets[k]
 	return o, ok
 }
 
 // All returns a copy of the offsets.
-func (f *Checkpoint) All() map[Key]cluster.Offset {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return maps.Clone(f.offsets)
+func (c *Checkpoint) All() map[Key]cluster.Offset {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return maps.Clone(c.offsets)
 }
 
 // Raise raises a replica's entry to the offset that read returns, and returns the change number to pass to Write. If read says
 // that the replica is no longer hosted, Raise records nothing and returns false, because a later partition of the same name
 // would inherit the entry. (A deleted replica stops being hosted before Drop or Keep is called.) read runs under the lock, so
 // an offset from before a truncation cannot undo Lower.
-func (f *Checkpoint) Raise(k Key, read func() (o cluster.Offset, hosted bool)) (change uint64, ok bool) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
+func (c *Checkpoint) Raise(k Key, read func() (o cluster.Offset, hosted bool)) (change uint64, ok bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	o, hosted := read()
 	if !hosted {
 		return 0, false
 	}
-	if old, ok := f.offsets[k]; !ok || o > old {
-		f.offsets[k] = o
-		f.changes++
+	if old, ok := c.offsets[k]; !ok || o > old {
+		c.offsets[k] = o
+		c.changes++
 	}
-	return f.changes, true
+	return c.changes, true
 }
 
 // Lower caps a replica's offset. Dir.PersistCheckpointRemovals makes that durable.
-func (f *Checkpoint) Lower(k Key, o cluster.Offset) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.offsets[k] > o {
-		f.offsets[k] = o
-		f.changes++
-		f.dropped = f.changes
+func (c *Checkpoint) Lower(k Key, o cluster.Offset) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.offsets[k] > o {
+		c.offsets[k] = o
+		c.changes++
+		c.dropped = c.changes
 	}
 }
 
 // Set adds an offset of a replica that is not hosted yet.
-func (f *Checkpoint) Set(k Key, o cluster.Offset) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.offsets[k] = o
-	f.changes++
+func (c *Checkpoint) Set(k Key, o cluster.Offset) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.offsets[k] = o
+	c.changes++
 }
 
 // Drop removes a replica's entry. Dir.PersistCheckpointRemovals makes that durable.
-func (f *Checkpoint) Drop(k Key) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.dropLocked(k)
+func (c *Checkpoint) Drop(k Key) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.dropLocked(k)
 }
 
-func (f *Checkpoint) dropLocked(k Key) {
-	if _, ok := f.offsets[k]; ok {
-		delete(f.offsets, k)
-		f.changes++
-		f.dropped = f.changes
+func (c *Checkpoint) dropLocked(k Key) {
+	if _, ok := c.offsets[k]; ok {
+		delete(c.offsets, k)
+		c.changes++
+		c.dropped = c.changes
 	}
 }
 
 // Keep removes the entries for which fn returns false.
-func (f *Checkpoint) Keep(fn func(Key) bool) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for k := range f.offsets {
+func (c *Checkpoint) Keep(fn func(Key) bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for k := range c.offsets {
 		if !fn(k) {
-			f.dropLocked(k)
+			c.dropLocked(k)
 		}
 	}
 }
 
 // Write makes at least the given change durable. Concurrent calls share a write.
-func (f *Checkpoint) Write(changeNumber uint64) error {
-	if f.written.Load() >= changeNumber { // do not wait for the write of a later change
+func (c *Checkpoint) Write(changeNumber uint64) error {
+	if c.written.Load() >= changeNumber { // do not wait for the write of a later change
 		return nil
 	}
-	f.writing.Lock()
-	defer f.writing.Unlock()
-	if f.written.Load() >= changeNumber {
+	c.writing.Lock()
+	defer c.writing.Unlock()
+	if c.written.Load() >= changeNumber {
 		return nil
 	}
-	f.mu.Lock()
-	latest, offsets := f.changes, maps.Clone(f.offsets)
-	f.mu.Unlock()
-	if f.encodeCopy != nil {
-		if err := disk.WriteFileAtomic(f.fs, f.name+CopySuffix, f.encodeCopy(offsets)); err != nil {
+	c.mu.Lock()
+	latest, offsets := c.changes, maps.Clone(c.offsets)
+	c.mu.Unlock()
+	if c.encodeCopy != nil {
+		if err := disk.WriteFileAtomic(c.fs, c.name+CopySuffix, c.encodeCopy(offsets)); err != nil {
 			return err
 		}
 	}
-	if err := disk.WriteFileAtomic(f.fs, f.name, encodeOffsets(offsets)); err != nil {
+	if err := disk.WriteFileAtomic(c.fs, c.name, encodeOffsets(offsets)); err != nil {
 		return err
 	}
-	f.written.Store(latest)
+	c.written.Store(latest)
 	return nil
 }
 
 // writeIfRemovedOrLowered writes the file if an entry was removed or lowered since the last write.
-func (f *Checkpoint) writeIfRemovedOrLowered() error {
-	f.mu.Lock()
-	change := f.dropped
-	f.mu.Unlock()
-	return f.Write(change)
+func (c *Checkpoint) writeIfRemovedOrLowered() error {
+	c.mu.Lock()
+	change := c.dropped
+	c.mu.Unlock()
+	return c.Write(change)
 }
 
 // WriteChanges makes everything entered so far durable.
-func (f *Checkpoint) WriteChanges() error {
-	f.mu.Lock()
-	change := f.changes
-	f.mu.Unlock()
-	return f.Write(change)
+func (c *Checkpoint) WriteChanges() error {
+	c.mu.Lock()
+	change := c.changes
+	c.mu.Unlock()
+	return c.Write(change)
 }
 
 // MarkDirty makes the next WriteChanges write the file.
-func (f *Checkpoint) MarkDirty() {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.changes++
+func (c *Checkpoint) MarkDirty() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.changes++
 }

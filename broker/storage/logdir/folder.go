@@ -250,18 +250,18 @@ type dirSyncer struct {
 
 // sync makes durable every folder created before the call. Concurrent callers share
 // one sync.
-func (n *dirSyncer) sync(fs disk.FS, dir string) error {
-	wanted := n.made.Load()
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.synced >= wanted {
+func (d *dirSyncer) sync(fs disk.FS, dir string) error {
+	wanted := d.made.Load()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.synced >= wanted {
 		return nil
 	}
-	made := n.made.Load()
+	made := d.made.Load()
 	if err := fs.SyncDir(dir); err != nil {
 		return err
 	}
-	n.synced = made
+	d.synced = made
 	return nil
 }
 

@@ -180,25 +180,25 @@ type twin struct {
 	batches [][3]int64 // first and last sequence, base offset
 }
 
-func (w *twin) judge(epoch cluster.ProducerEpoch, first, last int64) (dup bool, base int64, err error) {
-	if len(w.batches) == 0 {
+func (tw *twin) judge(epoch cluster.ProducerEpoch, first, last int64) (dup bool, base int64, err error) {
+	if len(tw.batches) == 0 {
 		return false, 0, nil
 	}
-	if epoch < w.epoch {
+	if epoch < tw.epoch {
 		return false, 0, producerstate.ErrInvalidProducerEpoch
 	}
-	if epoch > w.epoch {
+	if epoch > tw.epoch {
 		if first != 0 {
 			return false, 0, producerstate.ErrOutOfOrderSequence
 		}
 		return false, 0, nil
 	}
-	for i := max(0, len(w.batches)-5); i < len(w.batches); i++ {
-		if b := w.batches[i]; b[0] == first && b[1] == last {
+	for i := max(0, len(tw.batches)-5); i < len(tw.batches); i++ {
+		if b := tw.batches[i]; b[0] == first && b[1] == last {
 			return true, b[2], nil
 		}
 	}
-	if first != (w.batches[len(w.batches)-1][1]+1)%(1<<31) {
+	if first != (tw.batches[len(tw.batches)-1][1]+1)%(1<<31) {
 		return false, 0, producerstate.ErrOutOfOrderSequence
 	}
 	return false, 0, nil

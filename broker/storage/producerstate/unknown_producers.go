@@ -34,20 +34,20 @@ type refusedBatch struct {
 
 // Check keeps an unknown producer's first batches in order; call it after Manager.Check. A non-zero sequence is accepted
 // only as the retry of the lowest one rejected so far. Clients retry in order, so no earlier batch can then be in flight.
-func (n *UnknownProducers) Check(m *Manager, b recordbatch.Batch, now time.Time) error {
+func (u *UnknownProducers) Check(m *Manager, b recordbatch.Batch, now time.Time) error {
 	id := b.ProducerID()
 	epoch := b.ProducerEpoch()
 	sequence := b.BaseSequence()
-	lowest, refused := n.lowest[id]
+	lowest, refused := u.lowest[id]
 	if m.producers[id] != nil || sequence <= 0 || refused && epoch == lowest.epoch && sequence == lowest.sequence {
-		delete(n.lowest, id)
+		delete(u.lowest, id)
 		return nil
 	}
-	if n.lowest == nil || !refused && len(n.lowest) >= unknownProducersMax {
-		n.lowest = map[cluster.ProducerID]refusedBatch{}
+	if u.lowest == nil || !refused && len(u.lowest) >= unknownProducersMax {
+		u.lowest = map[cluster.ProducerID]refusedBatch{}
 	}
 	if !refused || now.Sub(lowest.at) > refusedSequenceTTL || epoch > lowest.epoch || epoch == lowest.epoch && sequence < lowest.sequence {
-		n.lowest[id] = refusedBatch{epoch, sequence, now}
+		u.lowest[id] = refusedBatch{epoch, sequence, now}
 	}
 	return fmt.Errorf("%w: producer %d is new here and starts at sequence %d", ErrSendAgain, id, sequence)
 }

@@ -145,34 +145,34 @@ func newRecordIterator(b Batch, payload []byte) recordIterator {
 	}
 }
 
-// next advances to the next record. It returns false at the end of the batch, or after setting w.err.
-func (w *recordIterator) next() bool {
-	if w.index+1 >= w.count {
-		if w.c.pos != len(w.c.p) {
-			w.err = tooManyRecords(w.count)
+// next advances to the next record. It returns false at the end of the batch, or after setting r.err.
+func (r *recordIterator) next() bool {
+	if r.index+1 >= r.count {
+		if r.c.pos != len(r.c.p) {
+			r.err = tooManyRecords(r.count)
 		}
 		return false
 	}
-	if w.c.pos == len(w.c.p) {
-		w.err = tooFewRecords(w.index+1, w.count)
+	if r.c.pos == len(r.c.p) {
+		r.err = tooFewRecords(r.index+1, r.count)
 		return false
 	}
-	start := w.c.pos
-	if !w.c.next() {
-		w.err = badRecord(w.index+1, start)
+	start := r.c.pos
+	if !r.c.next() {
+		r.err = badRecord(r.index+1, start)
 		return false
 	}
-	w.index++
-	if w.c.offsetDelta <= w.lastDelta || w.c.offsetDelta > w.lastDeltaMax {
-		w.err = fmt.Errorf("%w: index %d has offset delta %d after %d in a batch to %d", ErrBadRecord, w.index, w.c.offsetDelta, w.lastDelta, w.lastDeltaMax)
+	r.index++
+	if r.c.offsetDelta <= r.lastDelta || r.c.offsetDelta > r.lastDeltaMax {
+		r.err = fmt.Errorf("%w: index %d has offset delta %d after %d in a batch to %d", ErrBadRecord, r.index, r.c.offsetDelta, r.lastDelta, r.lastDeltaMax)
 		return false
 	}
-	w.lastDelta = w.c.offsetDelta
+	r.lastDelta = r.c.offsetDelta
 	return true
 }
 
-func (w *recordIterator) offset() cluster.Offset {
-	return w.b.BaseOffset() + cluster.Offset(w.c.offsetDelta)
+func (r *recordIterator) offset() cluster.Offset {
+	return r.b.BaseOffset() + cluster.Offset(r.c.offsetDelta)
 }
 
-func (w *recordIterator) timestamp() int64 { return w.times.at(w.c.timestampDelta) }
+func (r *recordIterator) timestamp() int64 { return r.times.at(r.c.timestampDelta) }

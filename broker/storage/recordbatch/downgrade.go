@@ -26,11 +26,11 @@ type DowngradeResult struct {
 // becomes one compressed message with the same codec; zstd, which the old formats lack, becomes uncompressed messages.
 // Headers, control batches, producer ids and transaction flags are dropped, and so are timestamps in v0. If a record is
 // corrupt, dst keeps the uncompressed messages before it, but gets no compressed message.
-func (g *Downgrader) Append(dst []byte, b Batch, magic int8, from cluster.Offset, bytesMax int, atLeastOne bool) ([]byte, DowngradeResult, error) {
+func (d *Downgrader) Append(dst []byte, b Batch, magic int8, from cluster.Offset, bytesMax int, atLeastOne bool) ([]byte, DowngradeResult, error) {
 	if b.IsControl() || b.RecordCount() == 0 || b.LastOffset() < from {
 		return dst, DowngradeResult{}, nil
 	}
-	payload, err := g.d.Payload(b)
+	payload, err := d.d.Payload(b)
 	if err != nil {
 		return dst, DowngradeResult{}, err
 	}
@@ -41,9 +41,9 @@ func (g *Downgrader) Append(dst []byte, b Batch, magic int8, from cluster.Offset
 	}
 	// Estimate from the batch's compression ratio how many uncompressed bytes can fit.
 	plainMax := int(int64(bytesMax) * int64(len(payload)) / int64(max(len(b.Payload()), 1)))
-	g.inner = g.inner[:0]
-	if cap(g.inner) > retainedBufferBytesMax {
-		g.inner = nil
+	d.inner = d.inner[:0]
+	if cap(d.inner) > retainedBufferBytesMax {
+		d.inner = nil
 	}
 	first := cluster.NoOffset
 	var done DowngradeResult
@@ -52,18 +52,18 @@ func (g *Downgrader) Append(dst []byte, b Batch, magic int8, from cluster.Offset
 			continue
 		}
 		key, value := w.c.key(), w.c.value()
-		if len(g.inner) > 0 && len(g.inner)+messageBytes(magic, key, value) > plainMax {
+		if len(d.inner) > 0 && len(d.inner)+messageBytes(magic, key, value) > plainMax {
 			done.Full = true
 			break
 		}
-		if len(g.inner) == 0 {
+		if len(d.inner) == 0 {
 			first = w.offset()
 		}
 		o := w.offset()
 		if magic > 0 {
 			o -= first
 		}
-		g.inner = appendMessage(g.inner, magic, w.messageAttributes(magic), o, w.timestamp(), key, value)
+		d.inner = appendMessage(d.inner, magic, w.messageAttributes(magic), o, w.timestamp(), key, value)
 		done.Messages++
 	}
 	if w.err != nil || done.Messages == 0 {
@@ -74,7 +74,7 @@ func (g *Downgrader) Append(dst []byte, b Batch, magic int8, from cluster.Offset
 	}
 	at := len(dst)
 	for {
-		dst = appendCompressedMessage(dst[:at], g.inner, magic, codec, w.messageAttributes(magic), first)
+		dst = appendCompressedMessage(dst[:at], d.inner, magic, codec, w.messageAttributes(magic), first)
 		size := len(dst) - at
 		if size <= bytesMax || done.Messages == 1 {
 			if size > bytesMax && !atLeastOne {
@@ -83,13 +83,13 @@ func (g *Downgrader) Append(dst []byte, b Batch, magic int8, from cluster.Offset
 			return dst, done, nil
 		}
 		done.Full = true
-		g.inner, done.Messages = truncateMessageSet(g.inner, int(int64(len(g.inner))*int64(bytesMax)/int64(size)*9/10), done.Messages)
+		d.inner, done.Messages = truncateMessageSet(d.inner, int(int64(len(d.inner))*int64(bytesMax)/int64(size)*9/10), done.Messages)
 	}
 }
 
 // messageAttributes are the attributes of a message without its codec.
-func (w *recordIterator) messageAttributes(magic int8) byte {
-	if magic > 0 && w.times.logAppendTime {
+func (r *recordIterator) messageAttributes(magic int8) byte {
+	if magic > 0 && r.times.logAppendTime {
 		return attrLogAppendTime
 	}
 	return 0

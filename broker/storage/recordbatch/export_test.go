@@ -36,7 +36,7 @@ func (b *Builder) SetLastOffset(o cluster.Offset) error {
 }
 
 // SetLimit lowers the bound of DecodedBytesMax, so that a test reaches it cheaply.
-func (g *Downgrader) SetLimit(bytesMax int) { g.d.SetLimit(bytesMax) }
+func (d *Downgrader) SetLimit(bytesMax int) { d.d.SetLimit(bytesMax) }
 
 // VerifyProduced is the error of ValidateProduced without a topic's rules.
 func (b Batch) VerifyProduced() error {

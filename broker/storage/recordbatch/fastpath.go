@@ -12,12 +12,12 @@ const fastPathWindowBytes = 16
 //
 // Nearly every produced record passes through checkRecordsFast. Unlike cursor, it does not store a
 // record's fields.
-func (e *validator) checkRecordsFast(p []byte, pos int, index, count int32) (int, int32) {
-	if e.times.logAppendTime || e.bounds.brokerOnly {
+func (v *validator) checkRecordsFast(p []byte, pos int, index, count int32) (int, int32) {
+	if v.times.logAppendTime || v.bounds.brokerOnly {
 		return pos, index
 	}
 	keyBytesMin := -1
-	if e.keysRequired {
+	if v.keysRequired {
 		keyBytesMin = 0
 	}
 	for ; index < count && pos <= len(p)-fastPathWindowBytes; index++ {
@@ -33,15 +33,15 @@ func (e *validator) checkRecordsFast(p []byte, pos int, index, count int32) (int
 		}
 		valueBytes, n := fastVarint((*[fastPathWindowBytes]byte)(p[at:at+fastPathWindowBytes:at+fastPathWindowBytes]), 0)
 		at += n + max(valueBytes, 0)
-		ts := addTimestamp(e.times.first, int64(timestampDelta))
-		if valueBytes < -1 || at >= end || ts < e.bounds.low || ts > e.bounds.high {
+		ts := addTimestamp(v.times.first, int64(timestampDelta))
+		if valueBytes < -1 || at >= end || ts < v.bounds.low || ts > v.bounds.high {
 			break
 		}
 		if (p[at] != 0 || at+1 != end) && !endsWithHeaders(p[:end], at) {
 			break
 		}
-		e.MaxTimestamp = max(e.MaxTimestamp, ts)
-		e.largestBytes = max(e.largestBytes, size)
+		v.MaxTimestamp = max(v.MaxTimestamp, ts)
+		v.largestBytes = max(v.largestBytes, size)
 		pos = end
 	}
 	return pos, index

@@ -39,6 +39,6 @@ func (d *Decoder) Keys(b Batch) iter.Seq2[KeyedRecord, error] {
 }
 
 // keyedRecord returns the iterator's current record, which begins at the position start.
-func (w *recordIterator) keyedRecord(start int) KeyedRecord {
-	return KeyedRecord{Offset: w.offset(), Key: w.c.key(), Bytes: w.c.pos - start, Tombstone: w.c.valueBytes < 0}
+func (r *recordIterator) keyedRecord(start int) KeyedRecord {
+	return KeyedRecord{Offset: r.offset(), Key: r.c.key(), Bytes: r.c.pos - start, Tombstone: r.c.valueBytes < 0}
 }

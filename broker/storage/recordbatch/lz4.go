@@ -39,7 +39,7 @@ type lz4Blocks struct {
 	missing    uint64 // the declared content size, minus what was read
 }
 
-func (f *lz4Blocks) open(src []byte) error {
+func (l *lz4Blocks) open(src []byte) error {
 	end := lz4DescriptorEnd(src)
 	if end == 0 || binary.LittleEndian.Uint32(src) != lz4Magic || src[end] != lz4DescriptorChecksum(src[lz4MagicBytes:end]) {
 		return errLZ4Header
@@ -52,39 +52,39 @@ func (f *lz4Blocks) open(src []byte) error {
 	if flags&^lz4FlagsOptional != lz4FlagVersion|lz4FlagIndependent || sizeClass&^0x30 != 0x40 {
 		return errLZ4Header
 	}
-	*f = lz4Blocks{rest: src[end+1:], flags: flags, blockBytes: 1 << (8 + 2*(sizeClass>>4))}
+	*l = lz4Blocks{rest: src[end+1:], flags: flags, blockBytes: 1 << (8 + 2*(sizeClass>>4))}
 	if flags&lz4FlagSize != 0 {
-		f.missing = binary.LittleEndian.Uint64(src[end-8:])
+		l.missing = binary.LittleEndian.Uint64(src[end-8:])
 	}
 	return nil
 }
 
-func (f *lz4Blocks) next(dst []byte) (int, error) {
-	if len(f.rest) < 4 {
+func (l *lz4Blocks) next(dst []byte) (int, error) {
+	if len(l.rest) < 4 {
 		return 0, io.ErrUnexpectedEOF
 	}
-	header, rest := binary.LittleEndian.Uint32(f.rest), f.rest[4:]
+	header, rest := binary.LittleEndian.Uint32(l.rest), l.rest[4:]
 	size, sumBytes := int(header&^lz4UncompressedBlockFlag), 0
-	if size == 0 && f.flags&lz4FlagContentSum != 0 || size > 0 && f.flags&lz4FlagBlockSum != 0 {
+	if size == 0 && l.flags&lz4FlagContentSum != 0 || size > 0 && l.flags&lz4FlagBlockSum != 0 {
 		sumBytes = 4
 	}
 	switch {
 	case size > len(rest)-sumBytes:
 		return 0, io.ErrUnexpectedEOF
 	case size == 0:
-		f.rest = rest[sumBytes:]
+		l.rest = rest[sumBytes:]
 		return 0, io.EOF
-	case size > f.blockBytes, sumBytes > 0 && binary.LittleEndian.Uint32(rest[size:]) != xxh32(rest[:size]):
+	case size > l.blockBytes, sumBytes > 0 && binary.LittleEndian.Uint32(rest[size:]) != xxh32(rest[:size]):
 		return 0, errLZ4Block
 	}
-	n, err := f.decode(dst[:min(len(dst), f.blockBytes)], rest[:size], header&lz4UncompressedBlockFlag != 0)
+	n, err := l.decode(dst[:min(len(dst), l.blockBytes)], rest[:size], header&lz4UncompressedBlockFlag != 0)
 	if err == nil {
-		f.rest, f.missing = rest[size+sumBytes:], f.missing-uint64(n)
+		l.rest, l.missing = rest[size+sumBytes:], l.missing-uint64(n)
 	}
 	return n, err
 }
 
-func (f *lz4Blocks) decode(dst, block []byte, uncompressed bool) (int, error) {
+func (l *lz4Blocks) decode(dst, block []byte, uncompressed bool) (int, error) {
 	if uncompressed {
 		if len(block) > len(dst) {
 			return 0, io.ErrShortBuffer
@@ -96,7 +96,7 @@ func (f *lz4Blocks) decode(dst, block []byte, uncompressed bool) (int, error) {
 	}
 	n, err := lz4.UncompressBlock(block, dst)
 	switch {
-	case err != nil && len(dst) < f.blockBytes: // the library reports a short buffer and corruption alike
+	case err != nil && len(dst) < l.blockBytes: // the library reports a short buffer and corruption alike
 		return 0, io.ErrShortBuffer
 	case err != nil, !bytes.HasSuffix(block, dst[max(n-lz4LastLiterals, 0):n]):
 		// The library accepts a block that ends in a match. Java does not.
@@ -105,6 +105,6 @@ func (f *lz4Blocks) decode(dst, block []byte, uncompressed bool) (int, error) {
 	return n, nil
 }
 
-func (f *lz4Blocks) irregular() bool {
-	return len(f.rest) > 0 || f.flags&lz4FlagSize != 0 && f.missing != 0
+func (l *lz4Blocks) irregular() bool {
+	return len(l.rest) > 0 || l.flags&lz4FlagSize != 0 && l.missing != 0
 }

@@ -88,36 +88,36 @@ type validator struct {
 	rejected     *RejectedError
 }
 
-func (e *validator) checkCompressed(b Batch, recordBytesMax int) error {
-	err := e.checkInMemory(b)
+func (v *validator) checkCompressed(b Batch, recordBytesMax int) error {
+	err := v.checkInMemory(b)
 	if errors.Is(err, ErrTooLarge) {
 		bytesMax := streamedBatchBytesMax
-		if e.keysRequired {
+		if v.keysRequired {
 			bytesMax = DecodedBytesMax // compaction holds a whole batch in memory
 		}
-		err = streamRecords(b, bytesMax, e.checkRecord)
+		err = streamRecords(b, bytesMax, v.checkRecord)
 	}
-	if err == nil && recordBytesMax > 0 && e.largestBytes > recordBytesMax {
-		return fmt.Errorf("%w: a record has %d bytes, max.decompressed.message.bytes is %d", ErrTooLarge, e.largestBytes, recordBytesMax)
+	if err == nil && recordBytesMax > 0 && v.largestBytes > recordBytesMax {
+		return fmt.Errorf("%w: a record has %d bytes, max.decompressed.message.bytes is %d", ErrTooLarge, v.largestBytes, recordBytesMax)
 	}
 	return err
 }
 
-func (e *validator) checkInMemory(b Batch) error {
+func (v *validator) checkInMemory(b Batch) error {
 	w := acquireWorkspace(normalBatchSemaphore)
 	defer w.release(normalBatchSemaphore)
 	records, irregular, err := w.records(b, workspaceBytesMax)
 	if err != nil {
 		return err
 	}
-	e.Irregular = irregular
-	return e.checkRecords(records, b.RecordCount())
+	v.Irregular = irregular
+	return v.checkRecords(records, b.RecordCount())
 }
 
-func (e *validator) checkRecords(p []byte, count int32) error {
+func (v *validator) checkRecords(p []byte, count int32) error {
 	c := cursor{p: p}
 	for index := int32(0); ; index++ {
-		if c.pos, index = e.checkRecordsFast(p, c.pos, index, count); index == count {
+		if c.pos, index = v.checkRecordsFast(p, c.pos, index, count); index == count {
 			break
 		}
 		start := c.pos
@@ -127,7 +127,7 @@ func (e *validator) checkRecords(p []byte, count int32) error {
 		if !c.next() {
 			return badRecord(index, start)
 		}
-		e.checkRecord(index, c.summary())
+		v.checkRecord(index, c.summary())
 	}
 	if c.pos != len(p) {
 		return tooManyRecords(count)
@@ -135,22 +135,22 @@ func (e *validator) checkRecords(p []byte, count int32) error {
 	return nil
 }
 
-func (e *validator) checkRecord(index int32, r recordSummary) {
-	ts := e.times.at(r.timestampDelta)
-	e.MaxTimestamp, e.largestBytes = max(e.MaxTimestamp, ts), max(e.largestBytes, r.bytes)
+func (v *validator) checkRecord(index int32, r recordSummary) {
+	ts := v.times.at(r.timestampDelta)
+	v.MaxTimestamp, v.largestBytes = max(v.MaxTimestamp, ts), max(v.largestBytes, r.bytes)
 	if r.offsetDelta != index {
-		e.Misnumbered = true
+		v.Misnumbered = true
 	}
 	switch {
 	case r.oddNull:
-		e.rejected = e.rejected.add(ErrInvalid, index, "The length of a null key or value must be -1")
-	case e.keysRequired && !r.keyed:
-		e.rejected = e.rejected.add(ErrInvalid, index, "Compacted topic cannot accept message without key")
-	case !e.bounds.refuses(ts):
-	case e.rejected != nil && len(e.rejected.Records) == RecordErrorsMax:
-		e.rejected.Reason = ErrInvalidTimestamp // the list is full, so no message is formatted
+		v.rejected = v.rejected.add(ErrInvalid, index, "The length of a null key or value must be -1")
+	case v.keysRequired && !r.keyed:
+		v.rejected = v.rejected.add(ErrInvalid, index, "Compacted topic cannot accept message without key")
+	case !v.bounds.refuses(ts):
+	case v.rejected != nil && len(v.rejected.Records) == RecordErrorsMax:
+		v.rejected.Reason = ErrInvalidTimestamp // the list is full, so no message is formatted
 	default:
-		e.rejected = e.rejected.add(ErrInvalidTimestamp, index, e.bounds.message(ts))
+		v.rejected = v.rejected.add(ErrInvalidTimestamp, index, v.bounds.message(ts))
 	}
 }
 

@@ -99,26 +99,26 @@ type snappyBlocks struct {
 	headers int // 0 for a bare block
 }
 
-func (f *snappyBlocks) open(src []byte) error {
-	*f = snappyBlocks{rest: src}
+func (s *snappyBlocks) open(src []byte) error {
+	*s = snappyBlocks{rest: src}
 	if len(src) == 0 {
 		return io.ErrUnexpectedEOF
 	}
 	return nil
 }
 
-func (f *snappyBlocks) next(dst []byte) (int, error) {
-	for bytes.HasPrefix(f.rest, xerialMagic) {
-		if len(f.rest) < xerialHeaderBytes {
+func (s *snappyBlocks) next(dst []byte) (int, error) {
+	for bytes.HasPrefix(s.rest, xerialMagic) {
+		if len(s.rest) < xerialHeaderBytes {
 			return 0, errXerialHeader
 		}
-		f.rest, f.headers = f.rest[xerialHeaderBytes:], f.headers+1
+		s.rest, s.headers = s.rest[xerialHeaderBytes:], s.headers+1
 	}
-	block, rest := f.rest, []byte(nil)
-	if len(block) == 0 || f.headers > 0 && len(block) < 4 {
+	block, rest := s.rest, []byte(nil)
+	if len(block) == 0 || s.headers > 0 && len(block) < 4 {
 		return 0, io.EOF
 	}
-	if f.headers > 0 {
+	if s.headers > 0 {
 		size := binary.BigEndian.Uint32(block)
 		if uint64(size) > uint64(len(block)-4) {
 			return 0, errXerialBlock
@@ -135,8 +135,8 @@ func (f *snappyBlocks) next(dst []byte) (int, error) {
 	if _, err := snappy.Decode(dst, block); err != nil {
 		return 0, err
 	}
-	f.rest = rest
+	s.rest = rest
 	return n, nil
 }
 
-func (f *snappyBlocks) irregular() bool { return len(f.rest) > 0 || f.headers > 1 }
+func (s *snappyBlocks) irregular() bool { return len(s.rest) > 0 || s.headers > 1 }

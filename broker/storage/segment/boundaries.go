@@ -18,21 +18,21 @@ type boundary struct {
 	end  int64          // position where that batch ends
 }
 
-func (r *boundaries) add(next cluster.Offset, end int64) {
-	if r.ring == nil {
-		r.ring = make([]boundary, 0, cachedBatchEndsMax)
+func (bo *boundaries) add(next cluster.Offset, end int64) {
+	if bo.ring == nil {
+		bo.ring = make([]boundary, 0, cachedBatchEndsMax)
 	}
 	b := boundary{next, end}
-	if len(r.ring) < cachedBatchEndsMax {
-		r.ring = append(r.ring, b)
+	if len(bo.ring) < cachedBatchEndsMax {
+		bo.ring = append(bo.ring, b)
 		return
 	}
-	r.ring[r.at] = b
-	r.at = (r.at + 1) % cachedBatchEndsMax
+	bo.ring[bo.at] = b
+	bo.at = (bo.at + 1) % cachedBatchEndsMax
 }
 
-func (r *boundaries) find(next cluster.Offset) (int64, bool) {
-	for _, b := range r.ring {
+func (bo *boundaries) find(next cluster.Offset) (int64, bool) {
+	for _, b := range bo.ring {
 		if b.next == next {
 			return b.end, true
 		}

@@ -155,18 +155,18 @@ func newRevokeCommand(c *client.Flags) *cobra.Command {
 	return cmd
 }
 
-func (r *grantFlags) revokeFilters(all bool) (filters []access.Filter, _ error) {
+func (g *grantFlags) revokeFilters(all bool) (filters []access.Filter, _ error) {
 	if !all {
-		acls, err := r.acls()
+		acls, err := g.acls()
 		for _, a := range acls {
 			filters = append(filters, access.Filter{ACL: a})
 		}
 		return filters, err
 	}
-	if r.principals == nil || !reflect.DeepEqual(*r, grantFlags{selectionFlags: selectionFlags{principals: r.principals}}) {
+	if g.principals == nil || !reflect.DeepEqual(*g, grantFlags{selectionFlags: selectionFlags{principals: g.principals}}) {
 		return nil, usage.Errorf("--all needs --principal, and takes no other flag that selects ACLs")
 	}
-	for _, p := range r.principals {
+	for _, p := range g.principals {
 		f := ops.MatchAll
 		f.Principal, f.AnyPrincipal = principalOf(p), false
 		filters = append(filters, f)

@@ -73,16 +73,16 @@ func coversCluster(a access.ACL) bool {
 }
 
 // keepsAlter reports whether these ACLs surely let the caller change ACLs. A denial counts if it may apply.
-func (me caller) keepsAlter(acls []access.ACL) bool {
-	if me.unrestricted {
+func (c caller) keepsAlter(acls []access.ACL) bool {
+	if c.unrestricted {
 		return true
 	}
 	var rows []access.Row
 	for _, a := range acls {
-		if a.Permission == access.Deny && me.principal == "" {
+		if a.Permission == access.Deny && c.principal == "" {
 			a.Principal = "User:*"
 		}
-		if a.Permission == access.Deny && !me.host.IsValid() {
+		if a.Permission == access.Deny && !c.host.IsValid() {
 			a.Host = access.Wildcard
 		}
 		if coversCluster(a) {
@@ -94,8 +94,8 @@ func (me caller) keepsAlter(acls []access.ACL) bool {
 		return false
 	}
 	return authorizer.NewRules(authorizer.Settings{}, tables.ACLs).Decide(authorizer.Question{
-		Principal: me.principal,
-		Host:      me.host,
+		Principal: c.principal,
+		Host:      c.host,
 		Operation: access.Alter,
 		Resource:  access.Cluster,
 		Name:      access.ClusterName,

@@ -57,39 +57,39 @@ type grantFlags struct {
 	inputs, outputs, storage, connectors []string
 }
 
-func (r *grantFlags) addTo(cmd *cobra.Command) {
+func (g *grantFlags) addTo(cmd *cobra.Command) {
 	fl := cmd.Flags()
-	r.selectionFlags.addTo(fl)
-	fl.StringArrayVar(&r.hosts, "host", nil, "from this IP `address` or CIDR range only; may be repeated")
-	fl.StringSliceVar(&r.operations, "operation", nil, "an `operation` such as Read, Write, Describe or All; comma-separated or repeated")
-	fl.BoolVar(&r.deny, "deny", false, "an ACL that denies the operation")
-	fl.BoolVar(&r.prefixed, "prefixed", false, "treat the names of --topic, --group, --transactional-id, --input and --output-topic as prefixes")
-	fl.BoolVar(&r.producer, "producer", false, "preset: create and write --topic, and use --transactional-id if given")
-	fl.BoolVar(&r.consumer, "consumer", false, "preset: read --topic as a member of --group")
-	fl.BoolVar(&r.transactions, "transactions", false, "preset: use --transactional-id, and commit the offsets of --group if given")
-	fl.BoolVar(&r.table, "table", false, "preset: copy --topic into a table with table run")
-	fl.StringVar(&r.streams, "streams", "", "preset: run the Kafka Streams application with this application.`id`")
-	fl.StringVar(&r.connect, "connect", "", "preset: run the Kafka Connect workers with this group.`id`")
-	fl.StringArrayVar(&r.inputs, "input", nil, "a `topic` that --streams or --connect reads; may be repeated")
-	fl.StringArrayVar(&r.outputs, "output-topic", nil, "a `topic` that --streams or --connect writes; may be repeated")
-	fl.StringArrayVar(&r.storage, "storage-topic", nil, "a config, offset or status `topic` of --connect; give all three")
-	fl.StringArrayVar(&r.connectors, "connector", nil, "the `name` of a connector of --connect; may be repeated")
+	g.selectionFlags.addTo(fl)
+	fl.StringArrayVar(&g.hosts, "host", nil, "from this IP `address` or CIDR range only; may be repeated")
+	fl.StringSliceVar(&g.operations, "operation", nil, "an `operation` such as Read, Write, Describe or All; comma-separated or repeated")
+	fl.BoolVar(&g.deny, "deny", false, "an ACL that denies the operation")
+	fl.BoolVar(&g.prefixed, "prefixed", false, "treat the names of --topic, --group, --transactional-id, --input and --output-topic as prefixes")
+	fl.BoolVar(&g.producer, "producer", false, "preset: create and write --topic, and use --transactional-id if given")
+	fl.BoolVar(&g.consumer, "consumer", false, "preset: read --topic as a member of --group")
+	fl.BoolVar(&g.transactions, "transactions", false, "preset: use --transactional-id, and commit the offsets of --group if given")
+	fl.BoolVar(&g.table, "table", false, "preset: copy --topic into a table with table run")
+	fl.StringVar(&g.streams, "streams", "", "preset: run the Kafka Streams application with this application.`id`")
+	fl.StringVar(&g.connect, "connect", "", "preset: run the Kafka Connect workers with this group.`id`")
+	fl.StringArrayVar(&g.inputs, "input", nil, "a `topic` that --streams or --connect reads; may be repeated")
+	fl.StringArrayVar(&g.outputs, "output-topic", nil, "a `topic` that --streams or --connect writes; may be repeated")
+	fl.StringArrayVar(&g.storage, "storage-topic", nil, "a config, offset or status `topic` of --connect; give all three")
+	fl.StringArrayVar(&g.connectors, "connector", nil, "the `name` of a connector of --connect; may be repeated")
 	usage.RejectConflictingRepeats(fl, "streams", "connect")
 }
 
 // acls returns the ACLs that the flags describe.
-func (r *grantFlags) acls() ([]access.ACL, error) {
-	if r.principals == nil || slices.Contains(r.principals, "") {
+func (g *grantFlags) acls() ([]access.ACL, error) {
+	if g.principals == nil || slices.Contains(g.principals, "") {
 		return nil, usage.Errorf("want --principal, as in --principal User:alice")
 	}
-	hosts := r.hosts
+	hosts := g.hosts
 	if hosts == nil {
 		hosts = []string{access.Wildcard}
 	}
 	if i := slices.IndexFunc(hosts, isInvalidHost); i >= 0 {
 		return nil, usage.Errorf("--host %q: want an IP address, a CIDR range or '*'", hosts[i])
 	}
-	patterns, err := r.patterns()
+	patterns, err := g.patterns()
 	if err != nil {
 		return nil, err
 	}
@@ -104,10 +104,10 @@ func (r *grantFlags) acls() ([]access.ACL, error) {
 			return nil, usage.Errorf("%q matches no topic; leave the * out and add --prefixed", a.Name)
 		}
 		a.Permission = access.Allow
-		if r.deny {
+		if g.deny {
 			a.Permission = access.Deny
 		}
-		for _, p := range r.principals {
+		for _, p := range g.principals {
 			if kind, name, _ := strings.Cut(principalOf(p), ":"); name == "" || kind != "User" && strings.EqualFold(kind, "User") {
 				return nil, usage.Errorf("%q matches no client; write User:NAME, or the name alone", p)
 			}
@@ -126,42 +126,42 @@ func isInvalidHost(host string) bool {
 	return host != access.Wildcard && notAddress != nil && notRange != nil
 }
 
-func (r *grantFlags) pattern() access.PatternType {
-	if r.prefixed {
+func (g *grantFlags) pattern() access.PatternType {
+	if g.prefixed {
 		return access.Prefixed
 	}
 	return access.Literal
 }
 
 // patterns returns the resources and operations, from a preset or from --operation.
-func (r *grantFlags) patterns() (acls []access.ACL, _ error) {
-	application, plainClient := r.streams != "" || r.connect != "", r.producer || r.consumer || r.transactions || r.table
+func (g *grantFlags) patterns() (acls []access.ACL, _ error) {
+	application, plainClient := g.streams != "" || g.connect != "", g.producer || g.consumer || g.transactions || g.table
 	switch {
-	case r.connect == "" && len(r.storage)+len(r.connectors) > 0:
+	case g.connect == "" && len(g.storage)+len(g.connectors) > 0:
 		return nil, usage.Errorf("--storage-topic and --connector need --connect")
-	case !application && len(r.inputs)+len(r.outputs) > 0:
+	case !application && len(g.inputs)+len(g.outputs) > 0:
 		return nil, usage.Errorf("--input and --output-topic need --streams or --connect")
-	case (application || plainClient) && (r.operations != nil || r.deny || r.cluster):
+	case (application || plainClient) && (g.operations != nil || g.deny || g.cluster):
 		return nil, usage.Errorf("a preset takes no --operation, --deny or --cluster")
-	case application && (plainClient || r.resources() != nil || r.streams != "" && r.connect != ""):
+	case application && (plainClient || g.resources() != nil || g.streams != "" && g.connect != ""):
 		return nil, usage.Errorf("--streams and --connect take no other preset, and name their topics with --input and --output-topic")
-	case r.streams != "":
-		return r.kafkaStreamsACLs(), nil
-	case r.connect != "":
-		return r.kafkaConnectACLs()
+	case g.streams != "":
+		return g.kafkaStreamsACLs(), nil
+	case g.connect != "":
+		return g.kafkaConnectACLs()
 	case plainClient:
-		return r.producerConsumerACLs()
-	case r.operations == nil || r.resources() == nil:
+		return g.producerConsumerACLs()
+	case g.operations == nil || g.resources() == nil:
 		return nil, usage.Errorf("want a preset such as --producer, or --operation with --topic, --group, --transactional-id or --cluster")
 	}
-	for _, name := range r.operations {
+	for _, name := range g.operations {
 		o, ok := access.ParseOperation(name)
 		if !ok {
 			return nil, usage.Errorf("--operation %q: want All, Read, Write, Create, Delete, Alter, Describe, DescribeConfigs, "+
 				"AlterConfigs, ClusterAction or IdempotentWrite", name)
 		}
-		for _, a := range r.resources() {
-			a.Operation, a.Pattern = o, r.pattern()
+		for _, a := range g.resources() {
+			a.Operation, a.Pattern = o, g.pattern()
 			if a.Resource == access.Cluster {
 				a.Pattern = access.Literal
 			}

@@ -155,29 +155,29 @@ type moveTracker struct {
 	mostBytes int64
 }
 
-func (w *moveTracker) observe(m report.MoveProgress, now time.Time) {
-	if m.Left != w.last.Left || m.BytesCopied != w.last.BytesCopied || len(m.Draining) != len(w.last.Draining) {
-		w.advanced, w.noted = now, false
+func (t *moveTracker) observe(m report.MoveProgress, now time.Time) {
+	if m.Left != t.last.Left || m.BytesCopied != t.last.BytesCopied || len(m.Draining) != len(t.last.Draining) {
+		t.advanced, t.noted = now, false
 	}
-	w.last, w.obstacle = m, output.SafeName(m.Waiting)
-	w.mostLeft, w.mostBytes = max(w.mostLeft, m.Left), max(w.mostBytes, m.BytesLeft)
+	t.last, t.obstacle = m, output.SafeName(m.Waiting)
+	t.mostLeft, t.mostBytes = max(t.mostLeft, m.Left), max(t.mostBytes, m.BytesLeft)
 }
 
 // updateBar updates the progress bar. It scales BytesLeft to the planned total, because BytesLeft also includes partitions that
 // only change their leader and copy nothing.
-func (w *moveTracker) updateBar(bar *progress.Bar, plannedBytes int64) {
+func (t *moveTracker) updateBar(bar *progress.Bar, plannedBytes int64) {
 	if plannedBytes == 0 {
-		plannedBytes = w.mostBytes
+		plannedBytes = t.mostBytes
 	}
-	bar.Items.Store(int64(w.mostLeft - w.last.Left))
+	bar.Items.Store(int64(t.mostLeft - t.last.Left))
 	bar.Total.Store(plannedBytes)
-	bar.Bytes.Store(int64(float64(plannedBytes) * float64(w.mostBytes-w.last.BytesLeft) / float64(max(w.mostBytes, 1))))
+	bar.Bytes.Store(int64(float64(plannedBytes) * float64(t.mostBytes-t.last.BytesLeft) / float64(max(t.mostBytes, 1))))
 }
 
-func (w *moveTracker) incompleteError(operation, why string) error {
-	text := fmt.Sprintf("%s; %s is NOT complete, with %s left", why, operation, output.Pluralize(int64(w.last.Left), "partition"))
-	if w.obstacle != "" {
-		text += ": " + strings.TrimSuffix(w.obstacle, ".")
+func (t *moveTracker) incompleteError(operation, why string) error {
+	text := fmt.Sprintf("%s; %s is NOT complete, with %s left", why, operation, output.Pluralize(int64(t.last.Left), "partition"))
+	if t.obstacle != "" {
+		text += ": " + strings.TrimSuffix(t.obstacle, ".")
 	}
 	return &client.ExplainedError{Err: errors.New(text + ". The cluster keeps at it, and the same command waits again")}
 }

@@ -42,11 +42,11 @@ type problemLineCounter struct {
 	first atomic.Pointer[string]
 }
 
-func (u *problemLineCounter) add(number int, line []byte) {
-	if u.first.Load() == nil {
-		u.first.Store(new(fmt.Sprintf("line %d: %.40q", number, line)))
+func (p *problemLineCounter) add(number int, line []byte) {
+	if p.first.Load() == nil {
+		p.first.Store(new(fmt.Sprintf("line %d: %.40q", number, line)))
 	}
-	u.count.Add(1)
+	p.count.Add(1)
 }
 
 // sendLines calls send with a record for each line, until the input or ctx ends.

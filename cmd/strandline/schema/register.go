@@ -39,9 +39,9 @@ type schemaFileFlags struct {
 	references []string
 }
 
-func (o *schemaFileFlags) addTo(cmd *cobra.Command) *cobra.Command {
-	cmd.Flags().StringVar(&o.kind, "type", "", "avro, protobuf or json (default: detected)")
-	cmd.Flags().StringArrayVar(&o.references, "reference", nil, "a schema that this one uses, as `NAME=SUBJECT[:VERSION]`; repeatable")
+func (f *schemaFileFlags) addTo(cmd *cobra.Command) *cobra.Command {
+	cmd.Flags().StringVar(&f.kind, "type", "", "avro, protobuf or json (default: detected)")
+	cmd.Flags().StringArrayVar(&f.references, "reference", nil, "a schema that this one uses, as `NAME=SUBJECT[:VERSION]`; repeatable")
 	usage.SetFlagCompletions(cmd, "type", "avro", "protobuf", "json")
 	return cmd
 }
@@ -91,20 +91,20 @@ func detectSchemaType(name, text string) format.Type {
 	return format.JSON
 }
 
-func (o *schemaFileFlags) read(ctx context.Context, s registrySession, name string) (schema sr.Schema, err error) {
+func (f *schemaFileFlags) read(ctx context.Context, s registrySession, name string) (schema sr.Schema, err error) {
 	if schema.Schema, err = readFile(name); err != nil {
 		return schema, err
 	}
-	kind := strings.ToUpper(o.kind)
+	kind := strings.ToUpper(f.kind)
 	if kind == "" {
 		if kind = string(detectSchemaType(name, schema.Schema)); kind == "" {
 			return schema, usage.Errorf("%s could be Avro or JSON Schema; give --type avro or --type json", output.ShellQuote(name))
 		}
 	}
 	if schema.Type.UnmarshalText([]byte(kind)) != nil {
-		return schema, usage.Errorf("--type %s: want avro, protobuf or json", output.ShellQuote(o.kind))
+		return schema, usage.Errorf("--type %s: want avro, protobuf or json", output.ShellQuote(f.kind))
 	}
-	for _, text := range o.references {
+	for _, text := range f.references {
 		name, target, _ := strings.Cut(text, "=")
 		if name == "" || target == "" {
 			return schema, usage.Errorf("--reference %s: want NAME=SUBJECT[:VERSION]", output.ShellQuote(text))

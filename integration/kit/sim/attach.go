@@ -31,14 +31,14 @@ type Untouchable struct {
 }
 
 // Put implements objstore.Store.
-func (s Untouchable) Put(_ context.Context, key string, _ objstore.Body, _ objstore.PutOptions) (objstore.Info, error) {
-	s.Touched("a put of " + key)
+func (u Untouchable) Put(_ context.Context, key string, _ objstore.Body, _ objstore.PutOptions) (objstore.Info, error) {
+	u.Touched("a put of " + key)
 	return objstore.Info{}, &objstore.Error{Op: objstore.VerbPut, Class: objstore.ErrInvalid}
 }
 
 // Delete implements objstore.Store.
-func (s Untouchable) Delete(_ context.Context, keys ...string) error {
-	s.Touched(fmt.Sprint("a deletion of ", keys))
+func (u Untouchable) Delete(_ context.Context, keys ...string) error {
+	u.Touched(fmt.Sprint("a deletion of ", keys))
 	return &objstore.Error{Op: objstore.VerbDelete, Class: objstore.ErrInvalid}
 }
 

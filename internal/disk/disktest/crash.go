@@ -166,8 +166,8 @@ func copyWithUnsynced(n *node, seen map[*node]*node) *node {
 // entriesAfterCrash is the durable folder entries with some pending changes on top.
 type entriesAfterCrash map[*node]map[string]*node
 
-func (v entriesAfterCrash) lookup(dir *node, name string) *node {
-	if m, ok := v[dir]; ok {
+func (c entriesAfterCrash) lookup(dir *node, name string) *node {
+	if m, ok := c[dir]; ok {
 		if n, ok := m[name]; ok {
 			return n
 		}
@@ -175,30 +175,30 @@ func (v entriesAfterCrash) lookup(dir *node, name string) *node {
 	return dir.durableEntries[name]
 }
 
-func (v entriesAfterCrash) allows(ch dirChange) bool {
+func (c entriesAfterCrash) allows(ch dirChange) bool {
 	for _, e := range ch {
-		if v.lookup(e.dir, e.name) != e.from {
+		if c.lookup(e.dir, e.name) != e.from {
 			return false
 		}
 	}
 	return true
 }
 
-func (v entriesAfterCrash) apply(ch dirChange) {
+func (c entriesAfterCrash) apply(ch dirChange) {
 	for _, e := range ch {
-		if v[e.dir] == nil {
-			v[e.dir] = map[string]*node{}
+		if c[e.dir] == nil {
+			c[e.dir] = map[string]*node{}
 		}
-		v[e.dir][e.name] = e.to
+		c[e.dir][e.name] = e.to
 	}
 }
 
-func (v entriesAfterCrash) entries(dir *node) map[string]*node {
+func (c entriesAfterCrash) entries(dir *node) map[string]*node {
 	out := map[string]*node{}
 	for name, n := range dir.durableEntries {
 		out[name] = n
 	}
-	for name, n := range v[dir] {
+	for name, n := range c[dir] {
 		if n == nil {
 			delete(out, name)
 		} else {

@@ -14,24 +14,24 @@ type Attachment struct {
 }
 
 // Add includes one partition.
-func (s *Attachment) Add(partition int32, a *report.Attachment) {
-	if s.Mode == "" {
-		s.Attachment = report.Attachment{Mode: a.Mode, AsOfMs: a.AsOfMs, NewestMs: -1}
+func (at *Attachment) Add(partition int32, a *report.Attachment) {
+	if at.Mode == "" {
+		at.Attachment = report.Attachment{Mode: a.Mode, AsOfMs: a.AsOfMs, NewestMs: -1}
 	}
-	s.NewestMs = max(s.NewestMs, a.NewestMs)
-	if a.LagSeconds != nil && *a.LagSeconds >= s.Lag() {
-		s.LagSeconds = a.LagSeconds
+	at.NewestMs = max(at.NewestMs, a.NewestMs)
+	if a.LagSeconds != nil && *a.LagSeconds >= at.Lag() {
+		at.LagSeconds = a.LagSeconds
 	}
 	if a.Waiting != "" {
-		s.Waiting = cmp.Or(s.Waiting, fmt.Sprintf("Partition %d: %s", partition, a.Waiting))
-		s.WaitingPartitions++
+		at.Waiting = cmp.Or(at.Waiting, fmt.Sprintf("Partition %d: %s", partition, a.Waiting))
+		at.WaitingPartitions++
 	}
 }
 
 // Lag returns LagSeconds, or -1 if no partition has one.
-func (s *Attachment) Lag() float64 {
-	if s.LagSeconds == nil {
+func (at *Attachment) Lag() float64 {
+	if at.LagSeconds == nil {
 		return -1
 	}
-	return *s.LagSeconds
+	return *at.LagSeconds
 }

@@ -101,29 +101,29 @@ func BuildTable[T any](r *http.Request, rows []T, l TableSpec[T]) Table[T] {
 }
 
 // filterRows returns a new slice of the rows whose text contains every word of filter, ignoring case.
-func (l TableSpec[T]) filterRows(rows []T, filter string) []T {
+func (t TableSpec[T]) filterRows(rows []T, filter string) []T {
 	rows, words := slices.Clone(rows), strings.Fields(strings.ToLower(filter))
-	if l.Text == nil || len(words) == 0 {
+	if t.Text == nil || len(words) == 0 {
 		return rows
 	}
 	return slices.DeleteFunc(rows, func(row T) bool {
-		text := strings.ToLower(l.Text(row))
+		text := strings.ToLower(t.Text(row))
 		return slices.ContainsFunc(words, func(word string) bool { return !strings.Contains(text, word) })
 	})
 }
 
 // sort applies the wanted order, or the default if no column has that key. It returns the order.
-func (l TableSpec[T]) sort(rows []T, wanted string) string {
-	for _, order := range []string{wanted, l.Sort} {
+func (t TableSpec[T]) sort(rows []T, wanted string) string {
+	for _, order := range []string{wanted, t.Sort} {
 		key, descending := strings.CutPrefix(order, "-")
-		i := slices.IndexFunc(l.Columns, func(c Column[T]) bool { return c.Key == key && c.Compare != nil })
+		i := slices.IndexFunc(t.Columns, func(c Column[T]) bool { return c.Key == key && c.Compare != nil })
 		if i < 0 {
 			continue
 		}
 		slices.SortStableFunc(rows, func(a, b T) int {
-			switch by := l.Columns[i].Compare(a, b); {
-			case by == 0 && l.Text != nil:
-				return strings.Compare(l.Text(a), l.Text(b))
+			switch by := t.Columns[i].Compare(a, b); {
+			case by == 0 && t.Text != nil:
+				return strings.Compare(t.Text(a), t.Text(b))
 			case descending:
 				return -by
 			default:

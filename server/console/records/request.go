@@ -105,51 +105,51 @@ func parseRequest(query url.Values) (q listRequest, err error) {
 }
 
 // filter returns nil unless the request is a search.
-func (q listRequest) filter(decode scan.Decoder) scan.Filter {
-	if q.Text == "" {
+func (l listRequest) filter(decode scan.Decoder) scan.Filter {
+	if l.Text == "" {
 		return nil
 	}
-	filter, _ := scan.NewSearchFilter(q.Place, q.Text, decode) // parseRequest has validated the search
+	filter, _ := scan.NewSearchFilter(l.Place, l.Text, decode) // parseRequest has validated the search
 	return filter
 }
 
 // Export returns the URL that downloads all records matching this request.
-func (q listRequest) Export() string { return exportPath + "?" + q.form.Encode() }
+func (l listRequest) Export() string { return exportPath + "?" + l.form.Encode() }
 
 // topicRecreated reports whether the link was made for an earlier topic of this name.
-func (q listRequest) topicRecreated(t *scan.Topic) bool { return q.id != "" && q.id != t.ID }
+func (l listRequest) topicRecreated(t *scan.Topic) bool { return l.id != "" && l.id != t.ID }
 
-func (q listRequest) isolation() string {
-	if q.Committed {
+func (l listRequest) isolation() string {
+	if l.Committed {
 		return client.ReadCommitted
 	}
 	return client.ReadUncommitted
 }
 
 // NewestFirst reports the order of the rows. It is the same on all pages of a list.
-func (q listRequest) NewestFirst() bool { return q.From == "end" }
+func (l listRequest) NewestFirst() bool { return l.From == "end" }
 
 // scanQuery returns the scan.Query for this page. The caller adds the filter and, on the first page, the start offsets.
-func (q listRequest) scanQuery() scan.Query {
+func (l listRequest) scanQuery() scan.Query {
 	s := scan.Query{
-		From: q.before, Backward: q.before != nil || q.after == nil && q.NewestFirst(), Floor: q.since,
-		Count: recordsPerPage - int(q.found), Keep: scan.RecordLimits{Bytes: 4 << 10, Headers: 20}, Bytes: q.Limit<<20 - q.bytes,
+		From: l.before, Backward: l.before != nil || l.after == nil && l.NewestFirst(), Floor: l.since,
+		Count: recordsPerPage - int(l.found), Keep: scan.RecordLimits{Bytes: 4 << 10, Headers: 20}, Bytes: l.Limit<<20 - l.bytes,
 	}
 	if !s.Backward {
-		s.From = q.after
+		s.From = l.after
 	}
 	switch {
-	case q.Follow, q.Text != "" && q.bytes > 0:
+	case l.Follow, l.Text != "" && l.bytes > 0:
 		s.Time = time.Second
-	case q.Text != "":
+	case l.Text != "":
 		s.Time = time.Second / 4 // keep the first scan short, so that the stop button appears at once
 	}
 	return s
 }
 
 // link returns the list's URL with further pairs of key and value.
-func (q listRequest) link(queryKeyValues ...string) string {
-	query := maps.Clone(q.form)
+func (l listRequest) link(queryKeyValues ...string) string {
+	query := maps.Clone(l.form)
 	for i := 0; i < len(queryKeyValues); i += 2 {
 		query.Set(queryKeyValues[i], queryKeyValues[i+1])
 	}

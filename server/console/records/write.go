@@ -117,13 +117,13 @@ func (f *writeForm) command(v visit.Visit, record produce.SingleRecord) string {
 	return "printf %s " + input + " | " + v.RegistryCommand(args+flags)
 }
 
-func (e schemaChoice) commandLineFlags(prefix string, text []byte) (flags string) {
-	if e.Subject == "" || text == nil {
+func (s schemaChoice) commandLineFlags(prefix string, text []byte) (flags string) {
+	if s.Subject == "" || text == nil {
 		return ""
 	}
-	flags = " " + prefix + "schema " + output.ShellQuote(e.Subject)
-	if e.Message != "" {
-		flags += " " + prefix + "message " + output.ShellQuote(e.Message)
+	flags = " " + prefix + "schema " + output.ShellQuote(s.Subject)
+	if s.Message != "" {
+		flags += " " + prefix + "message " + output.ShellQuote(s.Message)
 	}
 	return flags
 }
@@ -139,16 +139,16 @@ func (f *writeForm) write(r *http.Request, record produce.SingleRecord) (_ *kgo.
 }
 
 // encode serializes a key or value, given as JSON, with the chosen schema. It returns nil for nil text.
-func (e schemaChoice) encode(r *http.Request, keyOrValue string, text []byte) ([]byte, error) {
-	if e.Subject == "" || text == nil {
+func (s schemaChoice) encode(r *http.Request, keyOrValue string, text []byte) ([]byte, error) {
+	if s.Subject == "" || text == nil {
 		return text, nil
 	}
-	subject, _ := serde.SplitVersion(e.Subject)
+	subject, _ := serde.SplitVersion(s.Subject)
 	registry, err := schemas.RegistryFor(r, subject)
 	if err != nil {
 		return nil, err
 	}
-	encoder, err := serde.New(registry).Encoder(r.Context(), e.Subject, e.Message)
+	encoder, err := serde.New(registry).Encoder(r.Context(), s.Subject, s.Message)
 	if errors.As(err, new(*serde.UnavailableError)) {
 		return nil, schemas.ExplainError(err)
 	} else if err != nil {

@@ -117,8 +117,8 @@ func newOffsetChart(p report.PartitionState, tiered, uploadsEnabled bool, positi
 }
 
 // percentAt returns an offset's horizontal position, in percent of the chart's width.
-func (s *offsetChart) percentAt(offset int64) float64 {
-	return 100 * float64(min(max(offset, s.Start), s.End)-s.Start) / float64(s.End-s.Start)
+func (o *offsetChart) percentAt(offset int64) float64 {
+	return 100 * float64(min(max(offset, o.Start), o.End)-o.Start) / float64(o.End-o.Start)
 }
 
 func newSpan(k spanKind, from, to float64) span {
@@ -130,49 +130,49 @@ func newSpan(k spanKind, from, to float64) span {
 func roundPercent(percent float64) float64 { return math.Round(100*percent) / 100 }
 
 // offsetSpan returns the chart bar for the offsets [from, to), or the zero span if that range is empty.
-func (s *offsetChart) offsetSpan(k spanKind, from, to int64) span {
+func (o *offsetChart) offsetSpan(k spanKind, from, to int64) span {
 	if to <= from {
 		return span{}
 	}
-	part := newSpan(k, s.percentAt(from), s.percentAt(to))
+	part := newSpan(k, o.percentAt(from), o.percentAt(to))
 	part.From, part.Last = from, to-1
 	return part
 }
 
-func (s *offsetChart) addRow(name string, spans ...span) {
-	s.Lanes = append(s.Lanes, chartRow{name, s.Height, slices.DeleteFunc(spans, func(part span) bool { return part.Width == 0 })})
-	s.Height += rowHeight
+func (o *offsetChart) addRow(name string, spans ...span) {
+	o.Lanes = append(o.Lanes, chartRow{name, o.Height, slices.DeleteFunc(spans, func(part span) bool { return part.Width == 0 })})
+	o.Height += rowHeight
 }
 
 // addCompactionRow adds the chart's compaction row. It splits the range below end in proportion to the live, dead and unexamined
 // bytes, because removable records have no offset range of their own.
-func (s *offsetChart) addCompactionRow(live, dead, unexamined, end int64) {
+func (o *offsetChart) addCompactionRow(live, dead, unexamined, end int64) {
 	share := func(k spanKind, before, bytes int64) span {
 		if bytes <= 0 {
 			return span{}
 		}
-		perByte := s.percentAt(end) / float64(live+dead+unexamined)
+		perByte := o.percentAt(end) / float64(live+dead+unexamined)
 		part := newSpan(k, perByte*float64(before), perByte*float64(before+bytes))
 		part.Bytes = bytes
 		return part
 	}
-	s.addRow("compact", share(spanRemovable, 0, dead), share(spanUnindexed, dead+live, unexamined))
+	o.addRow("compact", share(spanRemovable, 0, dead), share(spanUnindexed, dead+live, unexamined))
 }
 
-func (s *offsetChart) addGroupMarkers(positions []groupPosition) {
+func (o *offsetChart) addGroupMarkers(positions []groupPosition) {
 	for len(positions) > 0 {
-		first, x := len(s.Ticks), s.percentAt(positions[0].Offset)
+		first, x := len(o.Ticks), o.percentAt(positions[0].Offset)
 		var marks []string
-		for ; len(positions) > 0 && s.percentAt(positions[0].Offset) < x+groupLetterWidth*float64(min(max(len(marks), 1), lettersPerLabelMax+1)); positions = positions[1:] {
+		for ; len(positions) > 0 && o.percentAt(positions[0].Offset) < x+groupLetterWidth*float64(min(max(len(marks), 1), lettersPerLabelMax+1)); positions = positions[1:] {
 			marks = append(marks, positions[0].Mark)
-			if at := s.percentAt(positions[0].Offset); len(s.Ticks) == first || at >= s.Ticks[len(s.Ticks)-1].X+groupMarkerGapMin {
-				s.Ticks = append(s.Ticks, groupMarker{groupPosition: positions[0], X: roundPercent(at)})
+			if at := o.percentAt(positions[0].Offset); len(o.Ticks) == first || at >= o.Ticks[len(o.Ticks)-1].X+groupMarkerGapMin {
+				o.Ticks = append(o.Ticks, groupMarker{groupPosition: positions[0], X: roundPercent(at)})
 			}
 		}
 		if more := len(marks) - lettersPerLabelMax; more > 1 {
 			marks = append(marks[:lettersPerLabelMax], fmt.Sprintf("+%d", more))
 		}
-		t := &s.Ticks[first]
+		t := &o.Ticks[first]
 		t.Label, t.Anchor = strings.Join(marks, " "), "middle"
 		if x < groupLetterWidth {
 			t.Anchor = "start"

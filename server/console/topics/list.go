@@ -31,25 +31,25 @@ type listRow struct {
 }
 
 // Marks returns the labels beside the topic's name, which the filter finds too.
-func (t listRow) Marks() (marks []string) {
-	if t.Internal {
+func (l listRow) Marks() (marks []string) {
+	if l.Internal {
 		marks = append(marks, "internal")
 	}
-	if t.Protected {
+	if l.Protected {
 		marks = append(marks, "protected")
 	}
-	if t.Compacted {
+	if l.Compacted {
 		marks = append(marks, "compacted")
 	}
-	if t.Bucket {
+	if l.Bucket {
 		marks = append(marks, "bucket")
 	}
-	if t.Attached != "" {
-		marks = append(marks, string(t.Attached))
+	if l.Attached != "" {
+		marks = append(marks, string(l.Attached))
 	}
-	if t.Mirror != "" {
+	if l.Mirror != "" {
 		marks = append(marks, "mirror")
-	} else if t.ReadOnly {
+	} else if l.ReadOnly {
 		marks = append(marks, "read-only")
 	}
 	return marks
@@ -100,8 +100,8 @@ type missingData struct {
 }
 
 // Live reports whether the page refreshes itself. After an ACL denial it does not, to spare the audit log.
-func (g missingData) Live() bool {
-	return !slices.ContainsFunc(g.Parts, func(p pageLoadFailure) bool { return client.IsAuthorizationError(p.Err) })
+func (m missingData) Live() bool {
+	return !slices.ContainsFunc(m.Parts, func(p pageLoadFailure) bool { return client.IsAuthorizationError(p.Err) })
 }
 
 type pageLoadFailure struct {
@@ -109,15 +109,15 @@ type pageLoadFailure struct {
 	Err  error
 }
 
-func (g *missingData) add(what string, err error) {
+func (m *missingData) add(what string, err error) {
 	if err == nil {
 		return
 	}
-	if n := len(g.Parts); n > 0 && g.Parts[n-1].Err.Error() == err.Error() {
-		g.Parts[n-1].What += " and " + what
+	if n := len(m.Parts); n > 0 && m.Parts[n-1].Err.Error() == err.Error() {
+		m.Parts[n-1].What += " and " + what
 		return
 	}
-	g.Parts = append(g.Parts, pageLoadFailure{what, err})
+	m.Parts = append(m.Parts, pageLoadFailure{what, err})
 }
 
 func serveList(w http.ResponseWriter, r *http.Request) {

@@ -22,24 +22,24 @@ type reluctant struct {
 }
 
 // try returns the status and the S3 code of a deletion.
-func (s *reluctant) try(key string) (status int, code string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.tries[key]++
+func (re *reluctant) try(key string) (status int, code string) {
+	re.mu.Lock()
+	defer re.mu.Unlock()
+	re.tries[key]++
 	switch {
 	case key == "held":
 		return http.StatusForbidden, "AccessDenied"
 	case key == "odd":
 		return http.StatusBadRequest, "InvalidArgument"
-	case key == "busy" && s.tries[key] == 1:
+	case key == "busy" && re.tries[key] == 1:
 		return http.StatusTooManyRequests, "SlowDown"
 	}
 	return http.StatusNoContent, ""
 }
 
-func (s *reluctant) serveS3(w http.ResponseWriter, r *http.Request) {
+func (re *reluctant) serveS3(w http.ResponseWriter, r *http.Request) {
 	if r.Method == http.MethodDelete {
-		answer(s.try(path.Base(r.URL.Path)))(w, r)
+		answer(re.try(path.Base(r.URL.Path)))(w, r)
 		return
 	}
 	var request struct {
@@ -51,7 +51,7 @@ func (s *reluctant) serveS3(w http.ResponseWriter, r *http.Request) {
 	}
 	var results strings.Builder
 	for _, key := range request.Keys {
-		if _, code := s.try(key); code != "" {
+		if _, code := re.try(key); code != "" {
 			fmt.Fprintf(&results, "<Error><Key>%s</Key><Code>%s</Code></Error>", key, code)
 		} else {
 			fmt.Fprintf(&results, "<Deleted><Key>%s</Key></Deleted>", key)

@@ -52,9 +52,9 @@ func imitate(t *testing.T, m *objstoretest.Server, d driver, sum s3proto.Checksu
 	return s
 }
 
-func (s *imitation) refusals() int {
-	s.proxy.Requests() // takes the lock under which rules run
-	return s.refused
+func (i *imitation) refusals() int {
+	i.proxy.Requests() // takes the lock under which rules run
+	return i.refused
 }
 
 func headers(r *http.Request, pattern string) []string {

@@ -260,15 +260,15 @@ type truncatedBody struct {
 	left int64
 }
 
-func (c *truncatedBody) Read(p []byte) (int, error) {
-	if c.left == 0 {
-		return 0, c.s.injectedError(objstore.VerbGet, c.key, objstore.ErrUnavailable, errors.Join(ErrInjected, io.ErrUnexpectedEOF))
+func (t *truncatedBody) Read(p []byte) (int, error) {
+	if t.left == 0 {
+		return 0, t.s.injectedError(objstore.VerbGet, t.key, objstore.ErrUnavailable, errors.Join(ErrInjected, io.ErrUnexpectedEOF))
 	}
-	if int64(len(p)) > c.left {
-		p = p[:c.left]
+	if int64(len(p)) > t.left {
+		p = p[:t.left]
 	}
-	n, err := c.ReadCloser.Read(p)
-	c.left -= int64(n)
+	n, err := t.ReadCloser.Read(p)
+	t.left -= int64(n)
 	return n, err
 }
 

@@ -63,9 +63,9 @@ func tryTempDir(fs disk.FS, root string) (*tempDir, error) {
 	return i, nil
 }
 
-func (i *tempDir) close() error {
-	err := i.fs.RemoveAll(i.dir)
-	return errors.Join(err, ignoreMissing(i.fs.Remove(i.dir+lockSuffix)), i.lock.Close())
+func (t *tempDir) close() error {
+	err := t.fs.RemoveAll(t.dir)
+	return errors.Join(err, ignoreMissing(t.fs.Remove(t.dir+lockSuffix)), t.lock.Close())
 }
 
 func ignoreMissing(err error) error {

@@ -28,10 +28,10 @@ type keyByKey struct {
 	deleted  []string
 }
 
-func (s *keyByKey) Delete(ctx context.Context, keys ...string) error {
+func (k *keyByKey) Delete(ctx context.Context, keys ...string) error {
 	return httpstore.DeleteEach(ctx, keys, func(ctx context.Context, key string) error {
 		time.Sleep(20 * time.Millisecond)
-		switch class := s.answer(key); {
+		switch class := k.answer(key); {
 		case class == nil:
 			return nil
 		case errors.Is(class, objstore.ErrStalled):
@@ -43,14 +43,14 @@ func (s *keyByKey) Delete(ctx context.Context, keys ...string) error {
 	})
 }
 
-func (s *keyByKey) answer(key string) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.requests++
+func (k *keyByKey) answer(key string) error {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.requests++
 	number, _ := strconv.Atoi(key)
-	class := s.class(number)
+	class := k.class(number)
 	if class == nil {
-		s.deleted = append(s.deleted, key)
+		k.deleted = append(k.deleted, key)
 	}
 	return class
 }

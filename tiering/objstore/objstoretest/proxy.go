@@ -132,12 +132,12 @@ type truncatingWriter struct {
 	left int64
 }
 
-func (c *truncatingWriter) Write(p []byte) (int, error) {
-	if int64(len(p)) <= c.left {
-		c.left -= int64(len(p))
-		return c.ResponseWriter.Write(p)
+func (t *truncatingWriter) Write(p []byte) (int, error) {
+	if int64(len(p)) <= t.left {
+		t.left -= int64(len(p))
+		return t.ResponseWriter.Write(p)
 	}
-	_, _ = c.ResponseWriter.Write(p[:c.left])
-	_ = http.NewResponseController(c.ResponseWriter).Flush()
+	_, _ = t.ResponseWriter.Write(p[:t.left])
+	_ = http.NewResponseController(t.ResponseWriter).Flush()
 	panic(http.ErrAbortHandler)
 }

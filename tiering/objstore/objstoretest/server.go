@@ -117,28 +117,28 @@ const SharedBucket = "shared"
 
 // waitReady returns once the server has stored an object. Health checks pass
 // earlier than that.
-func (m *Server) waitReady(p serverProgram, exited chan error) error {
+func (s *Server) waitReady(p serverProgram, exited chan error) error {
 	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
 	defer cancel()
 	err := retryUntilSuccess(ctx, exited, func() error {
-		c, err := net.Dial("tcp", m.Host())
+		c, err := net.Dial("tcp", s.Host())
 		if err != nil {
 			return err
 		}
 		return c.Close()
 	})
 	if err == nil && p.setUp != nil {
-		err = p.setUp(m)
+		err = p.setUp(s)
 	}
 	if err != nil {
 		return err
 	}
 	return retryUntilSuccess(ctx, exited, func() error {
 		if p.createBucket != nil {
-			return p.createBucket(ctx, m)
+			return p.createBucket(ctx, s)
 		}
-		_ = m.client.MakeBucket(ctx, SharedBucket, minio.MakeBucketOptions{}) // an earlier attempt may have created the bucket
-		_, err := m.client.PutObject(ctx, SharedBucket, "ready", strings.NewReader("x"), 1, minio.PutObjectOptions{DisableContentSha256: true})
+		_ = s.client.MakeBucket(ctx, SharedBucket, minio.MakeBucketOptions{}) // an earlier attempt may have created the bucket
+		_, err := s.client.PutObject(ctx, SharedBucket, "ready", strings.NewReader("x"), 1, minio.PutObjectOptions{DisableContentSha256: true})
 		return err
 	})
 }
@@ -162,21 +162,21 @@ func retryUntilSuccess(ctx context.Context, exited chan error, try func() error)
 }
 
 // PID is the server's process id.
-func (m *Server) PID() int { return m.process.Process.Pid }
+func (s *Server) PID() int { return s.process.Process.Pid }
 
 // NewBucket makes an empty bucket and returns its name.
-func (m *Server) NewBucket(t testing.TB) string {
+func (s *Server) NewBucket(t testing.TB) string {
 	t.Helper()
-	name := fmt.Sprintf("bucket-%d", m.buckets.Add(1))
-	require.NoError(t, m.client.MakeBucket(context.Background(), name, minio.MakeBucketOptions{}))
+	name := fmt.Sprintf("bucket-%d", s.buckets.Add(1))
+	require.NoError(t, s.client.MakeBucket(context.Background(), name, minio.MakeBucketOptions{}))
 	return name
 }
 
 // Keys lists a bucket with a client that is not the AWS SDK.
-func (m *Server) Keys(t testing.TB, bucket, prefix string) []string {
+func (s *Server) Keys(t testing.TB, bucket, prefix string) []string {
 	t.Helper()
 	var keys []string
-	for o := range m.client.ListObjects(context.Background(), bucket, minio.ListObjectsOptions{Prefix: prefix, Recursive: true}) {
+	for o := range s.client.ListObjects(context.Background(), bucket, minio.ListObjectsOptions{Prefix: prefix, Recursive: true}) {
 		require.NoError(t, o.Err)
 		keys = append(keys, o.Key)
 	}
@@ -184,7 +184,7 @@ func (m *Server) Keys(t testing.TB, bucket, prefix string) []string {
 }
 
 // Client returns a minio-go client of the server.
-func (m *Server) Client() *minio.Client { return m.client }
+func (s *Server) Client() *minio.Client { return s.client }
 
 // Host is the endpoint without its scheme.
-func (m *Server) Host() string { return strings.TrimPrefix(m.Endpoint, "http://") }
+func (s *Server) Host() string { return strings.TrimPrefix(s.Endpoint, "http://") }

@@ -86,44 +86,44 @@ type ErrorResponse struct {
 // messages of AccessDenied and NotImplemented, which have no other field that names the key as the cause.
 var kmsPattern = regexp.MustCompile(`^KMS\.|\bkms:[A-Z]| KMS `)
 
-func (a ErrorResponse) diagnose() httpstore.Diagnosis {
-	v, known := diagnosisByCode[a.Code]
-	transient := a.Status >= 500 && a.Status != http.StatusNotImplemented || errors.Is(v.Class, objstore.ErrThrottled)
+func (e ErrorResponse) diagnose() httpstore.Diagnosis {
+	v, known := diagnosisByCode[e.Code]
+	transient := e.Status >= 500 && e.Status != http.StatusNotImplemented || errors.Is(v.Class, objstore.ErrThrottled)
 	switch {
-	case !transient && kmsPattern.MatchString(a.Code+" "+a.Message):
+	case !transient && kmsPattern.MatchString(e.Code+" "+e.Message):
 		v = httpstore.Diagnosis{Class: objstore.ErrEncryptionKey, Remedy: keyRemedy}
 	case known:
-	case a.Status == http.StatusBadRequest && a.mentionsChecksum(), a.Status == http.StatusNotImplemented:
+	case e.Status == http.StatusBadRequest && e.mentionsChecksum(), e.Status == http.StatusNotImplemented:
 		v = httpstore.Diagnosis{Class: objstore.ErrInvalid, Remedy: checksumRemedy}
-	case a.Status == 0 && (a.Code == "InvalidArgument" || a.Code == "InvalidRequest"): // one key of DeleteObjects has no status
+	case e.Status == 0 && (e.Code == "InvalidArgument" || e.Code == "InvalidRequest"): // one key of DeleteObjects has no status
 		v.Class = objstore.ErrInvalid
-	case a.Status == http.StatusNotFound:
+	case e.Status == http.StatusNotFound:
 		v.Class = objstore.ErrNotFound
-	case a.Status == http.StatusPreconditionFailed:
+	case e.Status == http.StatusPreconditionFailed:
 		v.Class = objstore.ErrExists
-	case a.Status == http.StatusMovedPermanently, a.Status == http.StatusTemporaryRedirect:
+	case e.Status == http.StatusMovedPermanently, e.Status == http.StatusTemporaryRedirect:
 		v = httpstore.Diagnosis{Class: objstore.ErrInvalid, Remedy: regionRemedy}
 	default:
-		v = httpstore.DiagnoseStatus(a.Status, credentialsRemedy+"; "+policyRemedy)
+		v = httpstore.DiagnoseStatus(e.Status, credentialsRemedy+"; "+policyRemedy)
 	}
-	if v.Remedy == regionRemedy && a.Region != "" {
-		v.Remedy = "set remote.store.region=" + a.Region
+	if v.Remedy == regionRemedy && e.Region != "" {
+		v.Remedy = "set remote.store.region=" + e.Region
 	}
 	return v
 }
 
-func (a ErrorResponse) mentionsChecksum() bool {
-	text := strings.ToLower(a.Code + " " + a.Message)
+func (e ErrorResponse) mentionsChecksum() bool {
+	text := strings.ToLower(e.Code + " " + e.Message)
 	return strings.Contains(text, "checksum") || strings.Contains(text, "md5")
 }
 
 // rejectsHeaders reports whether the request might succeed with other headers. Stores word that error in many ways, so any
 // rejection without another known cause counts.
-func (a ErrorResponse) rejectsHeaders() bool {
-	v := a.diagnose()
+func (e ErrorResponse) rejectsHeaders() bool {
+	v := e.diagnose()
 	if errors.Is(v.Class, objstore.ErrAccess) {
 		// A gateway that drops a header it does not know breaks the signature.
-		return a.Code == "SignatureDoesNotMatch" || a.mentionsChecksum()
+		return e.Code == "SignatureDoesNotMatch" || e.mentionsChecksum()
 	}
 	return errors.Is(v.Class, objstore.ErrInvalid) && (v.Remedy == "" || v.Remedy == checksumRemedy)
 }

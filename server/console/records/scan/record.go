@@ -57,24 +57,24 @@ type RecordLimits struct {
 	Decode  Decoder // optional
 }
 
-func (k RecordLimits) copyKeyOrValue(b []byte) Field {
-	f := truncatedField(b, k.Bytes)
-	if k.Decode != nil {
-		if f.Decoded = k.Decode(b); f.Decoded != nil {
-			f.Decoded.JSON = truncatedField(f.Decoded.JSON.Bytes, k.Bytes)
+func (l RecordLimits) copyKeyOrValue(b []byte) Field {
+	f := truncatedField(b, l.Bytes)
+	if l.Decode != nil {
+		if f.Decoded = l.Decode(b); f.Decoded != nil {
+			f.Decoded.JSON = truncatedField(f.Decoded.JSON.Bytes, l.Bytes)
 		}
 	}
 	return f
 }
 
-func (k RecordLimits) copyRecord(v recordbatch.RecordView) Record {
+func (l RecordLimits) copyRecord(v recordbatch.RecordView) Record {
 	r := Record{
 		Offset: int64(v.Offset), Last: int64(v.Offset), Timestamp: v.Timestamp,
-		Key: k.copyKeyOrValue(v.Key), Value: k.copyKeyOrValue(v.Value), HeaderCount: v.HeaderCount,
+		Key: l.copyKeyOrValue(v.Key), Value: l.copyKeyOrValue(v.Value), HeaderCount: v.HeaderCount,
 	}
-	room := k.Bytes
+	room := l.Bytes
 	for name, value := range v.Headers() {
-		if len(r.Headers) == k.Headers || room == 0 {
+		if len(r.Headers) == l.Headers || room == 0 {
 			break
 		}
 		h := Header{Name: truncatedField(name, room)}
