@@ -120,7 +120,7 @@ func (wf *warehouseFlags) open(ctx context.Context, c *client.Flags, readOnly bo
 	if where.Scheme == objstore.SchemeFile && strings.ContainsAny(where.Bucket, "#?") {
 		return nil, usage.Errorf("--warehouse: engines cannot read a table in a directory with # or ? in its path; name another, or a link to it")
 	}
-	if info, err := os.Stat(where.Bucket); where.Scheme == objstore.SchemeFile && (err != nil && readOnly || err == nil && !info.IsDir()) {
+	if info, err := os.Stat(where.Bucket); where.Scheme == objstore.SchemeFile && ((err != nil && readOnly) || (err == nil && !info.IsDir())) {
 		return nil, fmt.Errorf("--warehouse: there is no directory %s", output.ShellQuote(where.Bucket))
 	}
 	if !readOnly {
@@ -210,7 +210,7 @@ func readCatalog(name string) (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	if u, err := url.Parse(properties["uri"]); err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
+	if u, err := url.Parse(properties["uri"]); err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" {
 		return nil, errors.New("want a line uri=https://HOST/PATH")
 	}
 	if kind := properties["type"]; kind != "" && !strings.EqualFold(kind, "rest") {

@@ -201,7 +201,7 @@ func isUnusedKey(key string, values map[string]string) bool {
 	case strings.HasPrefix(key, "ssl."), strings.HasPrefix(key, "sasl."):
 		protocol, family := strings.ToLower(values["security.protocol"]), key[:strings.IndexByte(key, '.')]
 		if protocol != "" && strings.Contains(protocol, family) {
-			return tuningKeyPattern.MatchString(key) || values[key] == "" && !slices.Contains(securityKeys, key)
+			return tuningKeyPattern.MatchString(key) || (values[key] == "" && !slices.Contains(securityKeys, key))
 		}
 		return protocol != "" || values[key] == ""
 	}

@@ -136,7 +136,7 @@ func (b *brokerTracker) seeds(given []string) []string {
 
 // CanFailOver reports whether failover is possible: a broker has answered, and more than one broker is known.
 func (fl *Flags) CanFailOver() bool {
-	return fl.brokers.hasSeveralBrokers() || len(fl.Seeds) > 1 && fl.cluster.id() != ""
+	return fl.brokers.hasSeveralBrokers() || (len(fl.Seeds) > 1 && fl.cluster.id() != "")
 }
 
 // IsFailoverError reports whether err may go away once another broker has taken over.

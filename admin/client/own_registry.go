@@ -43,7 +43,7 @@ func (t registryTunnel) RoundTrip(r *http.Request) (_ *http.Response, err error)
 		for _, broker := range brokers {
 			response, err := requestStatus(ctx, broker, report.SchemasPath+string(text))
 			switch {
-			case errors.Is(err, ErrStatusUnsupported) || err == nil && response.Status == http.StatusNotImplemented:
+			case errors.Is(err, ErrStatusUnsupported) || (err == nil && response.Status == http.StatusNotImplemented):
 			case err == nil:
 				return json.Unmarshal(response.Body, &answer)
 			case r.Method == http.MethodDelete: // never retry: deleting version "latest" twice would remove two versions

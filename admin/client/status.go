@@ -100,7 +100,7 @@ func firstStatusResponse(ctx context.Context, seeds []kmsg.Requestor, path strin
 		case r := <-results:
 			// If a broker lacks the traffic status, try the next broker: during a rolling upgrade only some support it.
 			lacks := errors.Is(r.err, ErrStatusUnsupported)
-			if lacks && path != report.TrafficPath || r.err == nil && !r.response.Stale {
+			if (lacks && path != report.TrafficPath) || (r.err == nil && !r.response.Stale) {
 				return r.response, r.err
 			}
 			if lacks {

@@ -63,7 +63,7 @@ func (m *mergedConfig) addDevDefaults(d Dev) error {
 func overrides(set map[string]Property, key string) bool {
 	p, found := set[key]
 	k, _ := config.BrokerKey(key)
-	return found && k.HasDefault || p.Value != "" || set[fallbackKeys[key]].Value != ""
+	return (found && k.HasDefault) || p.Value != "" || set[fallbackKeys[key]].Value != ""
 }
 
 func (d Dev) defaults(set map[string]Property) map[string]string {

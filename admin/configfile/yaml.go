@@ -74,7 +74,7 @@ func (d *yamlDocument) flattenMapping(key string, n *yaml.Node) ([]setting, erro
 			continue
 		}
 		inner := strings.TrimPrefix(key+"."+strings.ToLower(pair[0].Value), ".")
-		if v := resolveYAMLAlias(pair[1]); v.ShortTag() == "!!null" || v.Kind == yaml.MappingNode && len(v.Content) == 0 {
+		if v := resolveYAMLAlias(pair[1]); v.ShortTag() == "!!null" || (v.Kind == yaml.MappingNode && len(v.Content) == 0) {
 			own = append(own, setting{key: inner, line: pair[0].Line, null: true})
 			continue
 		}

@@ -148,7 +148,7 @@ func describeEach(ctx context.Context, conn *client.Connection, names []string) 
 	}
 	// A broker without KIP-848 rejects this request. Its groups are then described as classic groups below.
 	consumers, err := conn.Admin().DescribeConsumerGroups(ctx, names...)
-	if err != nil && ctx.Err() != nil || client.ConnectionLost(client.FirstBrokerError(err)) {
+	if (err != nil && ctx.Err() != nil) || client.ConnectionLost(client.FirstBrokerError(err)) {
 		return nil, nil, client.FirstBrokerError(err)
 	}
 	var rest []string

@@ -139,7 +139,7 @@ func committedOrAssignedTopics(commits kadm.OffsetResponses, members []Member) k
 
 // noResponseError replaces a timeout or socket error with one that names the broker's role, such as leader.
 func noResponseError(err error, role string) error {
-	if errors.Is(err, context.DeadlineExceeded) || client.ConnectionLost(err) && !errors.As(err, new(*kerr.Error)) {
+	if errors.Is(err, context.DeadlineExceeded) || (client.ConnectionLost(err) && !errors.As(err, new(*kerr.Error))) {
 		return client.KafkaErrorf(kerr.BrokerNotAvailable, "%s does not answer; see `strandline cluster status`", role)
 	}
 	return err
@@ -227,7 +227,7 @@ func (g *Group) addOffsets(commits kadm.OffsetResponses, ends kadm.ListedOffsets
 
 func (o *Offset) setCommit(c kadm.OffsetResponse, found bool) {
 	switch {
-	case !found || c.Err == nil && c.At < 0:
+	case !found || (c.Err == nil && c.At < 0):
 	case c.Err != nil:
 		o.Error = client.ExplainError(c.Err)
 	default:

@@ -158,7 +158,7 @@ func parseTabularOffsets(text, group string) (entries []offsetsFileEntry, firstE
 			continue
 		}
 		content := strings.TrimSpace(strings.Trim(line, separators+`"-`))
-		if content == "" || strings.EqualFold(content, "sep=") || content[0] == '#' && !strings.HasPrefix(content, group) {
+		if content == "" || strings.EqualFold(content, "sep=") || (content[0] == '#' && !strings.HasPrefix(content, group)) {
 			continue
 		}
 		parse := parseRow

@@ -54,7 +54,7 @@ func formatUncommittedPartitions(all []UncommittedPartitions) string {
 func partitionsWithoutCommit(topic string, partitions []int32, commits kadm.OffsetResponses) (u UncommittedPartitions, ok bool) {
 	u.Topic = topic
 	for _, p := range partitions {
-		if c, found := commits.Lookup(topic, p); !found || c.Err == nil && c.At < 0 {
+		if c, found := commits.Lookup(topic, p); !found || (c.Err == nil && c.At < 0) {
 			u.Partitions = append(u.Partitions, p)
 		}
 	}

@@ -33,7 +33,7 @@ func SafeName(name string) string { return textfile.QuoteUnprintable(name) }
 // ShellQuote quotes a word so that it can be pasted into a shell.
 func ShellQuote(word string) string {
 	plain := func(r rune) bool {
-		return r < utf8.RuneSelf && (unicode.IsLetter(r) || unicode.IsDigit(r)) || strings.ContainsRune("-_.:@/+,", r)
+		return (r < utf8.RuneSelf && (unicode.IsLetter(r) || unicode.IsDigit(r))) || strings.ContainsRune("-_.:@/+,", r)
 	}
 	switch {
 	case SafeName(word) != word:
@@ -50,7 +50,7 @@ func SettingText(key, value string) (printed, meaning string) {
 	n, err := strconv.ParseInt(value, 10, 64)
 	isTime := strings.HasSuffix(key, ".ms")
 	switch {
-	case err != nil || !isTime && !strings.HasSuffix(key, ".bytes"):
+	case err != nil || (!isTime && !strings.HasSuffix(key, ".bytes")):
 		return value, ""
 	case key == config.AttachAsOfKey:
 		return value, time.UnixMilli(n).UTC().Format(time.RFC3339Nano)

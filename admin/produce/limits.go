@@ -126,7 +126,7 @@ func (l TopicLimits) MayRefuse(r *kgo.Record) bool {
 	if !r.Timestamp.IsZero() && l.timestamps.refusesAge(ageMs(r, time.Now())) {
 		return true
 	}
-	return l.compacted && r.Key == nil || batchOverhead+recordBytes(r) > l.maxSafeBatchBytes()
+	return (l.compacted && r.Key == nil) || batchOverhead+recordBytes(r) > l.maxSafeBatchBytes()
 }
 
 // BatchLimiter tells the producer when to flush, so that batches stay within a topic size limit that is lower than kgo's. This
@@ -143,7 +143,7 @@ type BatchLimiter struct {
 func (b *BatchLimiter) NeedsFlushBefore(r *kgo.Record) bool {
 	size, limit := recordBytes(r), b.maxSafeBatchBytes()
 	alone := b.MayRefuse(r)
-	flush := alone || b.alone || limit < b.ClientBatchLimit() && batchOverhead+b.unflushed+size > limit
+	flush := alone || b.alone || (limit < b.ClientBatchLimit() && batchOverhead+b.unflushed+size > limit)
 	b.alone = alone
 	if flush {
 		b.unflushed = 0

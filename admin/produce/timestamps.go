@@ -55,7 +55,7 @@ func ageMs(r *kgo.Record, now time.Time) int64 {
 
 // refusesAge reports whether the topic refuses a timestamp of this age.
 func (t timestampRules) refusesAge(ms int64) bool {
-	return !t.logAppendTime && (t.beforeMax > 0 && ms > t.beforeMax || t.afterMax > 0 && -ms > t.afterMax)
+	return !t.logAppendTime && ((t.beforeMax > 0 && ms > t.beforeMax) || (t.afterMax > 0 && -ms > t.afterMax))
 }
 
 // TimestampWarning says what the topic will do to r because of its timestamp, or returns "" if it will keep both.

@@ -88,7 +88,7 @@ func (p *produceState) submitForward(ctx context.Context) (err error) {
 		return err
 	}
 	p.h.cfg.Traffic.CountLatencyBypass(&p.call.metered, p.call.ClientID, p.call.Principal, p.call.Remote, p.outbound.pending.LatencyBypassBytes())
-	p.failed = p.failed || p.req.Acks == 0 && p.call.forwardStream.AcksZeroFailed()
+	p.failed = p.failed || (p.req.Acks == 0 && p.call.forwardStream.AcksZeroFailed())
 	return nil
 }
 

@@ -290,7 +290,7 @@ func (f *fetchState) canRespond(now time.Time) bool {
 // hasEnough reports whether the records read so far are worth a response (A6). min_bytes asks to wait for records that do not
 // exist yet, so it does not hold back a consumer that is behind. A response without records would only be asked for again.
 func (f *fetchState) hasEnough() bool {
-	return f.bytes >= f.minBytes || f.bytes > 0 && f.leavesRecordsOut()
+	return f.bytes >= f.minBytes || (f.bytes > 0 && f.leavesRecordsOut())
 }
 
 // leavesRecordsOut reports whether a partition has more records for this consumer than the response holds.

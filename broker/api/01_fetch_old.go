@@ -150,7 +150,7 @@ func (f *fetchState) dropAllRecords() {
 // records, as with transaction markers, it reads further batches, because an old client cannot skip them itself.
 func (f *fetchState) downConvertPartition(ctx context.Context, t *downConvertBuffers, p *fetchPartition, maxBytes int) ([]byte, error) {
 	magic, _ := f.legacyMessageFormat()
-	one := f.req.Version < 3 && f.bytes < convertedResponseBytesMax || f.bytes == 0
+	one := (f.req.Version < 3 && f.bytes < convertedResponseBytesMax) || f.bytes == 0
 	read := p.read
 	for {
 		set, err := t.convert(p.result.Regions, magic, read.Offset, maxBytes, one, f.h.cfg.Conversions)

@@ -203,7 +203,7 @@ func (e *fetchEncoder) encodeCurrentLeaderTag(p *fetchPartition) {
 	if !e.flexible {
 		return
 	}
-	if e.version < 16 || p.image == nil || p.code != codeNotLeaderOrFollower && p.code != codeFencedLeaderEpoch {
+	if e.version < 16 || p.image == nil || (p.code != codeNotLeaderOrFollower && p.code != codeFencedLeaderEpoch) {
 		e.uvarint(0)
 		return
 	}

@@ -29,7 +29,7 @@ func applyZoneRoutingToFetch(f *fetchState, p *fetchPartition) {
 // stoppedBeingAdvertisedLeader reports whether Metadata used to advertise this broker to the client as the leader of a fetched partition,
 // but no longer does. It returns true only once per change.
 func (h *Handler) stoppedBeingAdvertisedLeader(c *call, img *image.Image, t *image.Topic, index int32) bool {
-	if !t.Bucket() && !c.from.Steered || len(t.Partitions[index].Replicas) == 1 {
+	if (!t.Bucket() && !c.from.Steered) || len(t.Partitions[index].Replicas) == 1 {
 		return false
 	}
 	memo, tp := &c.zone, cluster.TopicPartition{Topic: t.ID, Partition: index}

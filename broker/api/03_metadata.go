@@ -45,7 +45,7 @@ func (h *Handler) metadata(ctx context.Context, c call, req *kmsg.MetadataReques
 	if req.IncludeClusterAuthorizedOperations && req.Version <= 10 {
 		resp.AuthorizedOperations = h.authorizedClusterOperations(c)
 	}
-	if req.Topics == nil || req.Version == 0 && len(req.Topics) == 0 {
+	if req.Topics == nil || (req.Version == 0 && len(req.Topics) == 0) {
 		resp.Topics = make([]kmsg.MetadataResponseTopic, 0, img.TopicCount())
 		for t := range img.Topics() {
 			if h.rights(c).MayList(access.Describe, access.Topic, t.Name) {

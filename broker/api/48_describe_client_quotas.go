@@ -105,7 +105,7 @@ func quotaFilterOf(req *kmsg.DescribeClientQuotasRequest) (quotaFilter, outcome)
 func (f quotaFilter) matches(e access.Entity) bool {
 	have := quotaEntityComponents(&e)
 	for i, want := range quotaEntityComponents(&f.want) {
-		open := want.Kind == access.Absent && !f.strict || f.anyName[i] && have[i].Kind != access.Absent
+		open := (want.Kind == access.Absent && !f.strict) || (f.anyName[i] && have[i].Kind != access.Absent)
 		if !open && *want != *have[i] {
 			return false
 		}

@@ -39,7 +39,7 @@ func (h *Handler) describeCluster(ctx context.Context, c call, req *kmsg.Describ
 	}
 	for _, b := range img.Brokers() {
 		e, ok := endpointOn(b, c.Listener)
-		if !ok || b.Fenced && !req.IncludeFencedBrokers {
+		if !ok || (b.Fenced && !req.IncludeFencedBrokers) {
 			continue
 		}
 		out := kmsg.NewDescribeClusterResponseBroker()

@@ -27,7 +27,7 @@ func (h *Handler) describeTopicPartitions(_ context.Context, c call, req *kmsg.D
 	slices.Sort(names)
 	names = slices.Compact(names)
 	// If the request lists topics, the cursor must point to one of them.
-	if _, named := slices.BinarySearch(names, from); first < 0 || req.Cursor != nil && len(names) > 0 && !named {
+	if _, named := slices.BinarySearch(names, from); first < 0 || (req.Cursor != nil && len(names) > 0 && !named) {
 		for _, name := range names {
 			resp.Topics = append(resp.Topics, topicPartitionsError(name, codeInvalidRequest))
 		}

@@ -35,7 +35,7 @@ func (h *Handler) describeShareGroupOffsets(ctx context.Context, c call, req *km
 	for i, asked := range req.Groups {
 		g := &resp.Groups[i]
 		g.GroupID = asked.GroupID
-		if g.ErrorCode = h.authorizeShareGroupDescribe(c, g.GroupID); g.ErrorCode != codeNone || asked.Topics != nil && len(asked.Topics) == 0 {
+		if g.ErrorCode = h.authorizeShareGroupDescribe(c, g.GroupID); g.ErrorCode != codeNone || (asked.Topics != nil && len(asked.Topics) == 0) {
 			continue
 		}
 		stored, err := h.cfg.ShareGroups.Queues(ctx, g.GroupID)

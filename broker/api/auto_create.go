@@ -80,7 +80,7 @@ func (h *Handler) createRequestedTopics(ctx context.Context, c call, req *kmsg.M
 		creation := h.runningCreation(name)
 		_, exists := img.Topic(name)
 		missing := create && !exists
-		if !missing && (!exists || creation == nil) || !h.rights(c).MayList(access.Describe, access.Topic, name) {
+		if (!missing && (!exists || creation == nil)) || !h.rights(c).MayList(access.Describe, access.Topic, name) {
 			continue
 		}
 		code := codeNone

@@ -93,7 +93,7 @@ func (l *fakeLog) ReadDecided(dst []byte, from cluster.Offset, maxBytes int) ([]
 		if b.NextOffset() <= from {
 			continue
 		}
-		if b.NextOffset() > l.mark || len(dst) > before && len(dst)-before+len(b) > maxBytes {
+		if b.NextOffset() > l.mark || (len(dst) > before && len(dst)-before+len(b) > maxBytes) {
 			break
 		}
 		dst = append(dst, b...)

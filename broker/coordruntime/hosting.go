@@ -139,7 +139,7 @@ func (r *Runtime) checkReplicas() {
 // viewIsBehind reports whether the view lags behind the high watermark or lies outside the log.
 func (rep *replica) viewIsBehind(st partition.LogState) bool {
 	at := cluster.Offset(rep.applied.Load())
-	return at < st.HighWatermark && st.HighWatermark != cluster.Offset(rep.stuck.Load()) || at < st.LogStartOffset || at > st.LogEndOffset
+	return (at < st.HighWatermark && st.HighWatermark != cluster.Offset(rep.stuck.Load())) || at < st.LogStartOffset || at > st.LogEndOffset
 }
 
 // startShardLocked starts the shard of a replica that has become leader.

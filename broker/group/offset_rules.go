@@ -46,7 +46,7 @@ func (e Expiry) Expired(now time.Time, retention time.Duration, o CommittedOffse
 		return !now.Before(o.ExpireTime)
 	}
 	since := e.Since
-	if since.IsZero() || o.Mirrored && o.CommitTime.After(since) {
+	if since.IsZero() || (o.Mirrored && o.CommitTime.After(since)) {
 		since = o.CommitTime
 	}
 	return now.Sub(since) >= retention

@@ -172,7 +172,7 @@ const (
 
 // Check returns ErrMalformedRecord unless the queue's fields satisfy their documented constraints.
 func (q Queue) Check() error {
-	if q.Start < cluster.NoOffset || q.Start == cluster.NoOffset && len(q.Runs) > 0 {
+	if q.Start < cluster.NoOffset || (q.Start == cluster.NoOffset && len(q.Runs) > 0) {
 		return fmt.Errorf("%w: a queue with start offset %d and %d runs", ErrMalformedRecord, q.Start, len(q.Runs))
 	}
 	next := q.Start

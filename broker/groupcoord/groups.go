@@ -31,7 +31,7 @@ func (Schema) AppendViewKey(dst, recordKey []byte) ([]byte, error) {
 // set, or 0 if it is in no set. A group's offsets form one set, and the other records of a multi-record group form another.
 func (Schema) SetBytes(viewKey []byte) int {
 	isSet := func(k groupKind) bool { return k.multiRecord && viewKey[0] == byte(k.view) }
-	if len(viewKey) == 0 || viewKey[0] != byte(group.OffsetKind) && !slices.ContainsFunc(groupKinds, isSet) {
+	if len(viewKey) == 0 || (viewKey[0] != byte(group.OffsetKind) && !slices.ContainsFunc(groupKinds, isSet)) {
 		return 0
 	}
 	return group.ViewPrefixBytes(viewKey)

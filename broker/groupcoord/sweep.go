@@ -180,7 +180,7 @@ func (s *shard) sweepOffsets(now time.Time, tx *coordruntime.Tx) (done bool, err
 		}
 		o.Pending = w.pending[o.PartitionName]
 		// Skip a deleted topic's offset if a transaction is pending: the tombstone would also drop a recreated topic's offset.
-		if group.OffsetExpired(now, s.g.offsets, w.rules, o) || !o.Pending && w.topicDeleted(img, o) {
+		if group.OffsetExpired(now, s.g.offsets, w.rules, o) || (!o.Pending && w.topicDeleted(img, o)) {
 			drop = append(drop, group.OffsetTombstone(k.Group, o.Topic, o.Partition))
 			bytes += recordBytes(drop[len(drop)-1:])
 		}
@@ -257,7 +257,7 @@ func (s *shard) sweepGroups(now time.Time, tx *coordruntime.Tx, kind groupKind) 
 			return false, nil
 		}
 		k, err := group.ParseRecordKey(r.Key)
-		if err != nil || w.entered && k.Group == w.groupID {
+		if err != nil || (w.entered && k.Group == w.groupID) {
 			continue
 		}
 		w.groupID, w.entered = k.Group, true

@@ -52,10 +52,10 @@ func CompareLogs(ours, theirs Records, end cluster.Offset, compacted bool) (Comp
 			return result, err
 		case u.tracked > maxTrackedRecords:
 			return result, ErrTooManyDifferences
-		case !haveOurs && (!haveTheirs || their.Offset >= end && len(u.byKey) == 0):
+		case !haveOurs && (!haveTheirs || (their.Offset >= end && len(u.byKey) == 0)):
 			result.Unmatched = u.newest()
 			return result, nil
-		case !haveTheirs || haveOurs && our.Offset < their.Offset:
+		case !haveTheirs || (haveOurs && our.Offset < their.Offset):
 			u.add(our, true)
 			our, ourErr, haveOurs = nextOurs()
 		case !haveOurs || their.Offset < our.Offset:
@@ -96,7 +96,7 @@ func (u *unmatchedRecords) add(r Fingerprint, lacking bool) {
 		delete(u.undecided, r.txn)
 		return
 	}
-	if lacking && (r.kind == keyedValue || r.kind == keyless && !u.compacted) {
+	if lacking && (r.kind == keyedValue || (r.kind == keyless && !u.compacted)) {
 		u.byKey[r.key] = append(u.byKey[r.key], r.Offset)
 		u.tracked++
 	}

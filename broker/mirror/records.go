@@ -99,7 +99,7 @@ func (f Fetched) MayLackMarker(isProducer func(cluster.ProducerID) bool) bool {
 	for b := range f.Batches {
 		own := b.IsTransactional() && isProducer(b.ProducerID())
 		if b.BaseOffset() > next || own {
-			return b.BaseOffset() > next || b.IsControl() && b.RecordCount() == 0
+			return b.BaseOffset() > next || (b.IsControl() && b.RecordCount() == 0)
 		}
 		next = b.NextOffset()
 	}

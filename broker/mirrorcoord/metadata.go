@@ -38,7 +38,7 @@ func (c *Coordinator) submit(ctx context.Context, req request.Request) (request.
 
 // controllerError wraps every error but a refusal in ErrUnavailable.
 func controllerError(err error) error {
-	if err == nil || errors.As(err, new(*request.Error)) && !errors.Is(err, request.ErrNotController) && !errors.Is(err, request.ErrOutcomeUnknown) {
+	if err == nil || (errors.As(err, new(*request.Error)) && !errors.Is(err, request.ErrNotController) && !errors.Is(err, request.ErrOutcomeUnknown)) {
 		return err
 	}
 	return fmt.Errorf("%w: the controller has not answered: %w", ErrUnavailable, err)

@@ -114,7 +114,7 @@ func (c *Coordinator) endSchemas(ctx context.Context, m request.Mirror) error {
 // changed returns m with a change applied.
 func changed(m request.Mirror, change mirror.Change) (request.Mirror, error) {
 	schemas := *cmp.Or(change.Schemas, &m.Schemas)
-	newAddress := schemas != "" && schemas != m.Schemas || slices.ContainsFunc(change.Source, func(a string) bool { return !slices.Contains(m.Source, a) })
+	newAddress := (schemas != "" && schemas != m.Schemas) || slices.ContainsFunc(change.Source, func(a string) bool { return !slices.Contains(m.Source, a) })
 	if change.Properties != nil {
 		m.Properties = change.Properties
 	} else if newAddress && len(m.Properties) > 0 {

@@ -104,7 +104,7 @@ func (p *Partition) runFlusher() {
 		}
 		// Look for more work and clear flushing under one hold of mu. An append in between would find a running flusher and
 		// start none, and no sync would complete its ack.
-		more := p.mu.flushAgain || !p.mu.flush.empty() || syncsEveryAppend(p.settings.Load()) && p.log.FlushedOffset() < p.log.EndOffset()
+		more := p.mu.flushAgain || !p.mu.flush.empty() || (syncsEveryAppend(p.settings.Load()) && p.log.FlushedOffset() < p.log.EndOffset())
 		if err != nil || p.mu.closed || !more {
 			p.mu.flushing = false
 			p.mu.flusherDone.complete(0, err)

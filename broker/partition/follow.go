@@ -229,7 +229,7 @@ func (p *Partition) writeFetched(f Fetched) error {
 		p.followLogStartLocked(start, f.OnLogStart)
 	}
 	switch {
-	case rolled || unflushed > 0 && (syncsEveryAppend(settings) || unflushed >= settings.FlushMessages):
+	case rolled || (unflushed > 0 && (syncsEveryAppend(settings) || unflushed >= settings.FlushMessages)):
 		p.requestFlushLocked()
 	case err == nil:
 		p.syncEarlyLocked(len(f.Records))

@@ -163,7 +163,7 @@ func bytesOf(t testing.TB, r *ReadResult) []byte {
 	for _, region := range r.Regions {
 		p := make([]byte, region.Bytes)
 		n, err := region.ReadAt(p, 0)
-		require.True(t, err == nil || errors.Is(err, io.EOF) && n == len(p), "%v", err)
+		require.True(t, err == nil || (errors.Is(err, io.EOF) && n == len(p)), "%v", err)
 		out = append(out, p...)
 	}
 	r.Release()
@@ -276,7 +276,7 @@ func (r *fakeRemote) Read(ctx context.Context, _ cluster.TopicPartition, read Re
 		if b.LastOffset() < read.Offset {
 			continue
 		}
-		if b.NextOffset() > read.Bound || len(data)+len(b) > read.MaxBytes && (len(data) > 0 || !read.MinOneBatch) {
+		if b.NextOffset() > read.Bound || (len(data)+len(b) > read.MaxBytes && (len(data) > 0 || !read.MinOneBatch)) {
 			break
 		}
 		data, next = append(data, b...), b.NextOffset()

@@ -35,7 +35,7 @@ func (p *Partition) offsetNotFoundError(offset cluster.Offset) error {
 
 // logMissingOffsets logs the range of offsets below the first local segment that the remote tier does not have either.
 func (p *Partition) logMissingOffsets() {
-	compacted := p.log.Compacted() && !p.hasRemotePrefix() || p.uploadingCompactedLog()
+	compacted := (p.log.Compacted() && !p.hasRemotePrefix()) || p.uploadingCompactedLog()
 	if local, end := p.log.LocalStartOffset(), p.remoteEnd(); end < local && !compacted {
 		p.cfg.Logger.Error("records are missing before the first local segment; consumers skip them",
 			"partition", p.name, "from", end, "to", local-1,

@@ -112,7 +112,7 @@ func (t *isrTracker) applyLeadership(l Leadership, now time.Time) (shrank, grew 
 			shrank = true // only a new fetch brings the follower back into the ISR
 		case old.proposed && settled && !member: // the controller refused the follower, whose replica may have failed
 		default:
-			f, grew = *old, grew || member && !old.inSync
+			f, grew = *old, grew || (member && !old.inSync)
 		}
 		f.inSync, f.proposed = member, f.proposed && !settled
 		next = append(next, f)

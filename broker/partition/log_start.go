@@ -37,7 +37,7 @@ func (p *Partition) DeleteRecords(ctx context.Context, offset cluster.Offset) (c
 	if !p.settings.Load().CleanupPolicy.Delete() {
 		return cluster.NoOffset, p.wrap(ErrPolicyViolation, nil)
 	}
-	if offset == cluster.NoOffset || offset > p.HighWatermark() && offset <= r.epochStart {
+	if offset == cluster.NoOffset || (offset > p.HighWatermark() && offset <= r.epochStart) {
 		// A new leader's high watermark may still be below the one that clients saw.
 		err := p.awaitAsLeader(ctx, r, func() error {
 			if b := p.bounds(); b.highWatermark < r.epochStart {

@@ -89,7 +89,7 @@ func TestReadersNeverSeeSeam(t *testing.T) {
 				continue
 			}
 			r, err := f.p.ListOffset(context.Background(), ListOffsetRequest{Timestamp: startTime.UnixMilli() + int64(want), Replica: cluster.NoBroker, CurrentLeaderEpoch: cluster.NoLeaderEpoch})
-			if err != nil && !errors.Is(err, ErrOffsetNotAvailable) || err == nil && r.Offset != want {
+			if (err != nil && !errors.Is(err, ErrOffsetNotAvailable)) || (err == nil && r.Offset != want) {
 				t.Errorf("lookup of the time of offset %d: %v, %v", want, r, err)
 			}
 		}

@@ -70,7 +70,7 @@ func (p *Partition) Status() Status {
 // stable offset and the flushed offset (P5). Only a leader returns any.
 func (p *Partition) Archivable(from cluster.Offset) ([]locallog.SegmentInfo, cluster.LeaderEpoch) {
 	r := p.role.Load()
-	if !r.leading && !planted.On(planted.PublishUnderOldEpoch) || p.checkOnline() != nil {
+	if (!r.leading && !planted.On(planted.PublishUnderOldEpoch)) || p.checkOnline() != nil {
 		return nil, r.LeaderEpoch
 	}
 	bound := min(p.LastStableOffset(), p.log.FlushedOffset())

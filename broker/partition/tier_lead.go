@@ -80,7 +80,7 @@ func (p *Partition) alignWithTierAtLogLevel(state RemoteState, level slog.Level)
 			"partition", p.name, "log_end_offset", p.log.EndOffset(), "remote_end_offset", state.End)
 		err = p.resetLogAt(state.End, state)
 	case !p.divergesFromRemoteTier(state):
-	case at < p.remoteEnd() || state.End > 0 && at > state.End:
+	case at < p.remoteEnd() || (state.End > 0 && at > state.End):
 		err = fmt.Errorf("%s: %w: the catalog changed while the log was compared with it", p.name, ErrRemote)
 	default:
 		p.cfg.Logger.Warn("log has other leader epochs than the tier, as after an unclean election: it starts again at the tier's end",

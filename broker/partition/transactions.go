@@ -54,7 +54,7 @@ func (p *Partition) AppendMarker(m Marker) (*PendingAck, error) {
 func (p *Partition) BeginVerification(w producerstate.TxnWrite) (producerstate.VerificationGuard, error) {
 	p.writeMu.Lock()
 	defer p.writeMu.Unlock()
-	if _, err := p.requireLeader(cluster.NoLeaderEpoch); err != nil || !w.Adds && !p.settings.Load().VerifyTransactions {
+	if _, err := p.requireLeader(cluster.NoLeaderEpoch); err != nil || (!w.Adds && !p.settings.Load().VerifyTransactions) {
 		return producerstate.VerificationGuard{}, err
 	}
 	guard, err := p.verifications.Begin(p.log.Producers(), w, p.cfg.Now())

@@ -108,7 +108,7 @@ func (tr *trio) open(m *member, crash *disktest.Crash, saved Checkpoints) {
 
 // checkISR checks a member's ISR, and requires that only a check that was due makes a proposal.
 func (tr *trio) checkISR(m *member) {
-	isDue := m.changed.Swap(false) || !m.nextCheck.IsZero() && !m.nextCheck.After(time.Now())
+	isDue := m.changed.Swap(false) || (!m.nextCheck.IsZero() && !m.nextCheck.After(time.Now()))
 	before := len(tr.proposals)
 	m.nextCheck = m.CheckISR(time.Now(), testLag)
 	require.True(tr.t, isDue || len(tr.proposals) == before, "nothing would have made this check")

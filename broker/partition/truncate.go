@@ -50,7 +50,7 @@ func (p *Partition) TruncateToLeader(epoch cluster.LeaderEpoch, d Divergence) er
 func (p *Partition) RestartAtLogStart(epoch cluster.LeaderEpoch, leaderStart cluster.Offset) error {
 	return p.changeFollowerLogAndCheckpoint(epoch, func() error {
 		b := p.bounds()
-		if leaderStart < 0 || leaderStart == b.end || leaderStart < b.end && b.start < b.end {
+		if leaderStart < 0 || leaderStart == b.end || (leaderStart < b.end && b.start < b.end) {
 			return fmt.Errorf("%s: %w: the leader refuses offset %d, though its log starts at %d", p.name, ErrOffsetOutOfRange, b.end, leaderStart)
 		}
 		p.cfg.Logger.Info("follower starts again at the leader's log start offset", "partition", p.name, "log_end_offset", b.end, "log_start_offset", leaderStart)

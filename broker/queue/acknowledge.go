@@ -49,7 +49,7 @@ func AppendAcks(acks []Ack, first, last int64, types []int8, mayRenew bool) ([]A
 			a.End = a.First + 1
 		}
 		switch n := len(acks) - 1; {
-		case a.Type < Gap || a.Type > Renew || a.Type == Renew && !mayRenew:
+		case a.Type < Gap || a.Type > Renew || (a.Type == Renew && !mayRenew):
 			return nil, ErrMalformedAcks
 		case n >= 0 && acks[n].End == a.First && acks[n].Type == a.Type:
 			acks[n].End = a.End

@@ -228,12 +228,12 @@ func (m *model) acquire(member string) {
 			} else if available {
 				*e = entry{count: e.count + 1, member: member, until: m.now.Add(m.q.Settings.LockDuration)}
 				require.Equal(m, e.count, d.Count)
-				taken, last = taken+1, last || d.Count == m.q.Settings.DeliveryLimit && d.Count > 2
+				taken, last = taken+1, last || (d.Count == m.q.Settings.DeliveryLimit && d.Count > 2)
 			}
 		}
 	}
 	require.True(m, taken > 0 || !m.record[from], "Next promised a record")
-	require.True(m, taken <= o.MaxRecords || !o.Exact && taken < o.MaxRecords+12)
+	require.True(m, taken <= o.MaxRecords || (!o.Exact && taken < o.MaxRecords+12))
 	require.True(m, !last || taken == 1, "the last attempt goes alone")
 	for i, e := range m.seen() { // the queue chooses how far it passes offsets without records
 		if !m.record[i] && e.state == group.RunDone {
@@ -247,7 +247,7 @@ func (m *model) acknowledge(member string) {
 	start, valid := m.q.Start(), true
 	for i, e := range m.entries {
 		at := cluster.Offset(i)
-		if e.member == member && m.rng.IntN(3) > 0 || m.rng.IntN(1500) == 0 {
+		if (e.member == member && m.rng.IntN(3) > 0) || m.rng.IntN(1500) == 0 {
 			acks = append(acks, Ack{OffsetRange{at, at + 1}, []AckType{Accept, Release, Release, Release, Release, Reject, Renew, Gap}[m.rng.IntN(8)]})
 			valid = valid && (e.member == member || at < start)
 		}

@@ -243,7 +243,7 @@ func (l *deadLetterBatch) add(r group.Run, at cluster.Offset, source recordbatch
 		source.Key, source.Value = fmt.Appendf(nil, "%s:%s:%d:%d", l.o.key.Group, l.topic, l.o.key.Partition, at), append([]byte{}, source.Value...)
 	}
 	size += len(source.Key) + len(source.Value)
-	if n := l.batch.Count(); n >= l.countMax || n > 0 && l.batch.UncompressedBytes()+size > min(l.bytesMax, deadLetterBatchBytes) {
+	if n := l.batch.Count(); n >= l.countMax || (n > 0 && l.batch.UncompressedBytes()+size > min(l.bytesMax, deadLetterBatchBytes)) {
 		return false
 	}
 	l.batch.Add(time.Now().UnixMilli(), source.Key, source.Value, headers...)

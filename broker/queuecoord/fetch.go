@@ -160,7 +160,7 @@ func (f *Fetch) tryAcquire(ctx context.Context, pastDeadline bool) (respondNow b
 	}
 	want := f.Want
 	for _, p := range open {
-		if want.Records <= 0 || want.Bytes <= 0 && !want.MinOneBatch {
+		if want.Records <= 0 || (want.Bytes <= 0 && !want.MinOneBatch) {
 			break
 		}
 		if p.Records, p.Err = p.reader.acquire(ctx, f, want); p.Bytes == 0 && p.Err == nil {

@@ -125,7 +125,7 @@ func (ir *indexedRead) candidates(from cluster.Offset, want FetchLimits) queue.C
 	o := queue.Candidates{OffsetRange: queue.OffsetRange{First: from, End: ir.End}, MaxRecords: want.Records, Exact: want.Exact, ResponseHasRecords: want.responseHasRecords}
 	records, bytes := want.Records, int64(want.Bytes)
 	for i, b := range ir.batchesFrom(from) {
-		if bytes -= b.bytes; records <= 0 || bytes < 0 && (i > 0 || !want.MinOneBatch) {
+		if bytes -= b.bytes; records <= 0 || (bytes < 0 && (i > 0 || !want.MinOneBatch)) {
 			o.End = max(b.First, from)
 			break
 		}

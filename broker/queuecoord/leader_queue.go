@@ -273,7 +273,7 @@ func (q *leaderQueue) removeIfDone() bool {
 // inUse reports whether the queue has watchers, waiting calls or unfinished work. The caller holds q.mu.
 func (q *leaderQueue) inUse() bool {
 	return len(q.watchers)+len(q.parked)+len(q.checks) > 0 ||
-		q.state != nil && (q.state.Version() > q.savedVersion || q.state.HasPendingDeadLetters() || !q.state.Deadline().IsZero())
+		(q.state != nil && (q.state.Version() > q.savedVersion || q.state.HasPendingDeadLetters() || !q.state.Deadline().IsZero()))
 }
 
 // resumeCalls answers the given number of state epoch checks, and serves the calls that waited for a

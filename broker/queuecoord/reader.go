@@ -165,7 +165,7 @@ func (pr *partitionReader) applyReply(r reply) {
 
 func (pr *partitionReader) applyImage(img *image.Image) {
 	_, p, ok := img.Partition(partitionOf(pr.key))
-	if !ok || p.Leader != pr.leader || p.Leader != pr.q.cfg.Self && !slices.Contains(p.ISR, pr.q.cfg.Self) {
+	if !ok || p.Leader != pr.leader || (p.Leader != pr.q.cfg.Self && !slices.Contains(p.ISR, pr.q.cfg.Self)) {
 		pr.applyReply(reply{err: partition.ErrNotLeader})
 		return
 	}

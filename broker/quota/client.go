@@ -125,7 +125,7 @@ func (c *Client) Begin(r Request) error {
 		return err
 	}
 	c.began, c.bytes = now, r.Bytes
-	if c.limits[requestTime].applies && !r.Parks || c.slow && r.Produce {
+	if (c.limits[requestTime].applies && !r.Parks) || (c.slow && r.Produce) {
 		c.span = c.startCPUSpan(cpuSpansMax)
 	}
 	return nil

@@ -102,7 +102,7 @@ func (m *Manager) apply(w changeBatch) {
 // a replica that is already hosted.
 func (m *Manager) newestImage(img *image.Image) *image.Image {
 	for _, other := range []*image.Image{m.cfg.Watch.Image(), m.last} {
-		if img == nil || other != nil && other.Index() > img.Index() {
+		if img == nil || (other != nil && other.Index() > img.Index()) {
 			img = other
 		}
 	}
@@ -573,7 +573,7 @@ func (m *Manager) reopen(r *replica, settings config.Topic, p *image.Partition) 
 	if _, err := m.fs.Stat(path.Join(r.dir.Path, logdir.MetaPropertiesName)); err != nil {
 		return nil, err // no folder is made on a disk that is not mounted (M4)
 	}
-	if (len(p.Replicas) > 1 || r.filesChanged()) && p.Dir(m.self) != cluster.LostDirectory || r.filesChanged() && p.Leader == m.self {
+	if ((len(p.Replicas) > 1 || r.filesChanged()) && p.Dir(m.self) != cluster.LostDirectory) || (r.filesChanged() && p.Leader == m.self) {
 		return nil, nil // the reopened log may be shorter, so wait until the replica has left the ISR and leadership
 	}
 	r, err := m.closeFailedReplica(r)

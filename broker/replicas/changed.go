@@ -24,7 +24,7 @@ func (r *replica) failure() error {
 
 // filesChanged reports whether the replica is offline, until it is reopened, because another process changed its files.
 func (r *replica) filesChanged() bool {
-	return r.from.changed || r.p != nil && segment.IsFileChanged(r.failure())
+	return r.from.changed || (r.p != nil && segment.IsFileChanged(r.failure()))
 }
 
 // closeFailedReplica closes a failed replica's log and registers the replica as offline, with the offsets needed to reopen it.

@@ -77,7 +77,7 @@ func (m *Manager) closeLogs(ctx context.Context) map[*dir]bool {
 			orderly := ctx.Err() == nil && r.dir.offlineErr() == nil
 			online := r.p.LogState().Offline == nil
 			err := r.p.Close(orderly)
-			ok = err == nil && (orderly || !abandoned && online && r.p.Synced())
+			ok = err == nil && (orderly || (!abandoned && online && r.p.Synced()))
 			if !abandoned && r.dir.offlineErr() == nil && (r.filesChanged() || segment.IsFileChanged(err)) {
 				_, unrecorded := m.checkpointDataLoss(r) // the next start finds the damage in this log alone
 				ok = unrecorded == nil && r.p.Synced()

@@ -89,7 +89,7 @@ func (m *Manager) renameUnassignedDamagedFolders() {
 	for _, f := range m.damaged {
 		hosted := false
 		for _, r := range m.hosted.all() {
-			hosted = hosted || r.Key == f.Key && r.dir == f.dir
+			hosted = hosted || (r.Key == f.Key && r.dir == f.dir)
 		}
 		if hosted || !isDamaged(f.err) {
 			continue

@@ -25,7 +25,7 @@ func (m *Manager) identifyFolder(d *dir, k logdir.Key) (f folder, empty bool, er
 	f.Folder, empty, err = logdir.ReadFolder(m.fs, d.Dir, k)
 	img := m.cfg.Watch.Image()
 	topic, placed := m.assignedTopic(img, k)
-	if !placed || f.Meta.Topic == topic.ID || err != nil && !isDamaged(err) || m.folderExistsInOtherDir(d, k) {
+	if !placed || f.Meta.Topic == topic.ID || (err != nil && !isDamaged(err)) || m.folderExistsInOtherDir(d, k) {
 		return f, empty, err
 	}
 	owner, readErr := locallog.OwnedBy(m.fs, f.Path(), logIdentity(topic.ID, k))
@@ -35,7 +35,7 @@ func (m *Manager) identifyFolder(d *dir, k logdir.Key) (f folder, empty bool, er
 	// An intact partition.metadata that names no live topic belongs to a deleted topic.
 	_, swapped := img.TopicByID(f.Meta.Topic)
 	_, had := d.HadRecords(k)
-	unusable := err != nil || swapped || empty && had
+	unusable := err != nil || swapped || (empty && had)
 	byName := owner == locallog.OwnerUnknown && unusable && m.cfg.ImageComplete
 	if owner != locallog.Owned && !byName {
 		return f, empty, err

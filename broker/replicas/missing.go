@@ -22,7 +22,7 @@ func (m *Manager) findMissingReplicas(img *image.Image) {
 			case !slices.Contains(p.Replicas, m.self):
 			case r == nil:
 				m.missing = append(m.missing, tp)
-			case len(p.Replicas) > 1 && (isDamaged(r.err) || r.p != nil && r.role.hole != cluster.NoOffset):
+			case len(p.Replicas) > 1 && (isDamaged(r.err) || (r.p != nil && r.role.hole != cluster.NoOffset)):
 				m.incomplete = append(m.incomplete, tp)
 			}
 		}
@@ -104,7 +104,7 @@ func provenLosses(settings config.Topic, log *locallog.Log) []locallog.MissingRa
 // gapsMeanLostSegments reports whether the offset gaps in Log.LostRanges indicate lost segments. They do not in a locally
 // compacted log, where gaps are normal.
 func gapsMeanLostSegments(settings config.Topic, log *locallog.Log) bool {
-	return settings.Tiered || !settings.CleanupPolicy.Compact() && !log.Compacted()
+	return settings.Tiered || (!settings.CleanupPolicy.Compact() && !log.Compacted())
 }
 
 // lowerCheckpointsAfterLoss lowers the checkpoints of a log that lost its last records, before new records are appended. The

@@ -188,7 +188,7 @@ func (m *Manager) finishRoleChange(r *replica) {
 // notifyRoleChanged notifies Config.Replication of a new leader or epoch; r.role is locked.
 func (m *Manager) notifyRoleChanged(r *replica) {
 	now, told := r.p.Role(), r.role.notified
-	if m.cfg.Replication == nil || now.Leader == told.Leader && now.LeaderEpoch == told.LeaderEpoch {
+	if m.cfg.Replication == nil || (now.Leader == told.Leader && now.LeaderEpoch == told.LeaderEpoch) {
 		return
 	}
 	r.role.notified = now

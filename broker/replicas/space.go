@@ -259,7 +259,7 @@ func (s *Space) largestTopic(d *dir) (string, int64) {
 	}
 	name, most := "", int64(0)
 	for topic, bytes := range sizes {
-		if bytes > most || bytes == most && topic < name {
+		if bytes > most || (bytes == most && topic < name) {
 			name, most = topic, bytes
 		}
 	}

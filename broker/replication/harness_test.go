@@ -219,7 +219,7 @@ func (r *replica) FetchPosition() (partition.FetchPosition, bool) {
 	select {
 	case <-r.synced:
 	default:
-		at.Unsynced = at.Unsynced || r.synced != nil && at.Offset > 0
+		at.Unsynced = at.Unsynced || (r.synced != nil && at.Offset > 0)
 	}
 	return at, ok
 }

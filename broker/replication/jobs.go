@@ -47,7 +47,7 @@ func (f *fetcher) runJobs() bool {
 		j := f.jobs[f.done]
 		f.done++
 		repair := j.answer.refusal != nil || j.answer.diverging != nil
-		if repair || j.answer.referenced || (wary || j.follower.slow) && f.hasBackgroundRoom() {
+		if repair || j.answer.referenced || ((wary || j.follower.slow) && f.hasBackgroundRoom()) {
 			f.runInBackground(j)
 		} else if !f.runInline(j) {
 			return false

@@ -98,7 +98,7 @@ func (s *Server) pickConnToEvictLocked(listener string) (victim *conn, since tim
 		}
 	}
 	for _, a := range addresses {
-		if a.count > most || a.count == most && a.since.Before(since) {
+		if a.count > most || (a.count == most && a.since.Before(since)) {
 			most = a.count
 			victim = a.oldest
 			since = a.since

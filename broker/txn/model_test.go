@@ -69,7 +69,7 @@ func (mo *model) apply(by *instance, f func(Metadata, TransitionEnv) Result) Res
 		require.Equal(mo.t, mo.m.State+2, step.Next.State, "T1")
 	}
 	was, now := mo.m.Producer, step.Next.Producer
-	require.True(mo.t, now.ID > was.ID || now.ID == was.ID && now.Epoch >= was.Epoch, "T2")
+	require.True(mo.t, now.ID > was.ID || (now.ID == was.ID && now.Epoch >= was.Epoch), "T2")
 	stored, err := ParseValue(step.Next.Value())
 	require.NoError(mo.t, err)
 	require.Equal(mo.t, step.Next, stored, "T4")

@@ -144,7 +144,7 @@ func (m Metadata) End(env TransitionEnv, p Producer, version int16, commit bool)
 }
 
 func (m Metadata) endedWith(commit bool) bool {
-	return commit && m.State == CompleteCommit || !commit && m.State == CompleteAbort
+	return (commit && m.State == CompleteCommit) || (!commit && m.State == CompleteAbort)
 }
 
 func (m Metadata) withDecision(version int16, commit bool) Metadata {

@@ -121,7 +121,7 @@ func (c *Coordinator) partitionOf(id string) (cluster.TopicPartition, error) {
 func (c *Coordinator) retryWhileLoading(ctx context.Context, tp cluster.TopicPartition, try func() error) error {
 	for pause := time.Millisecond; c.cfg.Leads(tp); pause *= 2 {
 		err := try()
-		if pause > partitionLoadTimeout || !errors.Is(err, coordruntime.ErrLoading) && !errors.Is(err, coordruntime.ErrNotCoordinator) {
+		if pause > partitionLoadTimeout || (!errors.Is(err, coordruntime.ErrLoading) && !errors.Is(err, coordruntime.ErrNotCoordinator)) {
 			return toTxnError(err)
 		}
 		if !chans.Sleep(ctx, pause) {

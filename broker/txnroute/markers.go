@@ -215,7 +215,7 @@ func (d *markerDelivery) progress() deliveryProgress {
 		if t.state != nil {
 			p.left, p.example = p.left+1, t
 			p.unknown = p.unknown || t.tp.Topic.IsZero()
-			p.refused = p.refused || t.last == nil && !errors.Is(t.state, errNoLeader)
+			p.refused = p.refused || (t.last == nil && !errors.Is(t.state, errNoLeader))
 		}
 	}
 	return p

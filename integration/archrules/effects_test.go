@@ -155,7 +155,7 @@ func TestEffectsFollowTheTable(t *testing.T) {
 		}
 		matches := regexp.MustCompile(`^(` + rule.uses + `)$`).MatchString
 		for pkg, uses := range packages {
-			if rule.exempt != "" && regexp.MustCompile(rule.exempt).MatchString(pkg) || rule.never != nil && !slices.Contains(rule.never, pkg) {
+			if (rule.exempt != "" && regexp.MustCompile(rule.exempt).MatchString(pkg)) || (rule.never != nil && !slices.Contains(rule.never, pkg)) {
 				continue
 			}
 			names := slices.Sorted(maps.Keys(uses))

@@ -381,7 +381,7 @@ func TestPlanesImportOneWay(t *testing.T) {
 				continue
 			}
 			to, _, _ := strings.Cut(ours, "/")
-			if rank[to] > rank[from] || to == "integration" && from != "integration" {
+			if rank[to] > rank[from] || (to == "integration" && from != "integration") {
 				t.Errorf("%s/%s imports %s: planes import one way", f.pkg, f.name, ours)
 			}
 		}

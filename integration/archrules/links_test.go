@@ -64,7 +64,7 @@ func brokenLinks(t *testing.T, tree fs.FS) (broken []string) {
 			if file != "" {
 				target = path.Join(path.Dir(name), file)
 			}
-			if _, err := fs.Stat(tree, target); err != nil || anchor != "" && !hasAnchor(pages[target], anchor) {
+			if _, err := fs.Stat(tree, target); err != nil || (anchor != "" && !hasAnchor(pages[target], anchor)) {
 				broken = append(broken, name+": "+m[1])
 			}
 		}

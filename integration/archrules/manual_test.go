@@ -21,7 +21,7 @@ var generatedPages = []string{"docs/apis.md", "docs/commands.md", "docs/configur
 func TestManualStaysShort(t *testing.T) {
 	words := 0
 	for name, text := range wholePages(t) {
-		if name == "README.md" || path.Dir(name) == "docs" && !slices.Contains(generatedPages, name) {
+		if name == "README.md" || (path.Dir(name) == "docs" && !slices.Contains(generatedPages, name)) {
 			words += len(strings.Fields(text))
 		}
 	}

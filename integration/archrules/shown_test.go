@@ -71,7 +71,7 @@ func staleNames(text string, tests map[string][]string) (stale []string) {
 	}
 	all := slices.Concat(slices.Collect(maps.Values(tests))...)
 	for _, m := range named.FindAllStringSubmatch(pattern.ReplaceAllString(text, ""), -1) {
-		if !slices.ContainsFunc(all, func(x string) bool { return x == m[1] || m[2] == "*" && strings.HasPrefix(x, m[1]) }) {
+		if !slices.ContainsFunc(all, func(x string) bool { return x == m[1] || (m[2] == "*" && strings.HasPrefix(x, m[1])) }) {
 			stale = append(stale, m[0])
 		}
 	}
@@ -99,7 +99,7 @@ func staleInCommand(command string, tests map[string][]string) (stale []string) 
 	for _, m := range ofPackage.FindAllStringSubmatch(command, -1) {
 		var here []string
 		for pkg, names := range tests {
-			if pkg == m[1] || m[2] != "" && strings.HasPrefix(pkg, m[1]+"/") {
+			if pkg == m[1] || (m[2] != "" && strings.HasPrefix(pkg, m[1]+"/")) {
 				here = append(here, names...)
 			}
 		}

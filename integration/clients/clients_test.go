@@ -276,7 +276,7 @@ func pythonic(plan []record) []record {
 func text(plan []record) []record {
 	plan = slices.DeleteFunc(plan, func(r record) bool {
 		both := append(slices.Clone(r.Key), r.Value...)
-		return bytes.ContainsAny(both, kcatSeparators) || r.Key != nil && len(r.Key) == 0
+		return bytes.ContainsAny(both, kcatSeparators) || (r.Key != nil && len(r.Key) == 0)
 	})
 	for i := range plan {
 		plan[i].Timestamp, plan[i].Headers = 0, kcatHeaders

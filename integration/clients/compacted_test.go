@@ -100,7 +100,7 @@ func TestEveryClientReadsCompactedLogs(t *testing.T) {
 	for topic, emptied := range map[string]bool{"plain": false, "emptied": true} {
 		left := compactedLog(t, s, topic, emptied)
 		for _, c := range table {
-			if !c.consumes && c.name != "kafkajs" || emptied && c.name == "kafka-go" {
+			if (!c.consumes && c.name != "kafkajs") || (emptied && c.name == "kafka-go") {
 				continue
 			}
 			t.Run(topic+"/"+c.name, func(t *testing.T) { readsFromEverywhere(t, c, c.start(t, s.Addr), topic, left) })

@@ -301,7 +301,7 @@ func (k kafkaGo) offsets(topic string, partition int32, timestamp int64) (int64,
 	at := int64(-1)
 	o := got.Topics[topic][0]
 	for offset := range o.Offsets {
-		if offset != o.FirstOffset && offset != o.LastOffset || len(o.Offsets) == 1 {
+		if (offset != o.FirstOffset && offset != o.LastOffset) || len(o.Offsets) == 1 {
 			at = offset
 		}
 	}

@@ -141,7 +141,7 @@ func (g *group) caughtUp() {
 	})
 	kit.Eventually(g.t, groupLimit, g.client+": everything is read and committed", func() bool {
 		for p, at := range g.committed() {
-			if end, _ := ends.Lookup(g.topic, int32(p)); at < end.Offset || at > end.Offset && g.writer == "" {
+			if end, _ := ends.Lookup(g.topic, int32(p)); at < end.Offset || (at > end.Offset && g.writer == "") {
 				return false
 			}
 		}

@@ -63,7 +63,7 @@ func coordinatorsAgree(t *testing.T, c *kit.Cluster, groups []string) bool {
 	for _, s := range c.Nodes {
 		resp := kit.Dial(t, s.Addr).Call(&kmsg.FindCoordinatorRequest{Version: 4, CoordinatorKeys: groups})
 		for _, found := range resp.(*kmsg.FindCoordinatorResponse).Coordinators {
-			if id, ok := named[found.Key]; found.ErrorCode != 0 || ok && id != found.NodeID {
+			if id, ok := named[found.Key]; found.ErrorCode != 0 || (ok && id != found.NodeID) {
 				return false
 			}
 			require.Equal(t, c.Node(found.NodeID).Addr, fmt.Sprintf("%s:%d", found.Host, found.Port))

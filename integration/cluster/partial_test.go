@@ -79,7 +79,7 @@ func (h *halfBroken) onDisk(node int, op disktest.Op) {
 	if d != nil && h.writesToo.Load() && (op.Kind == disktest.OpWriteAt || op.Kind == disktest.OpWriteV) && strings.HasPrefix(op.Name, "/logs/") {
 		<-d.ended
 	}
-	safe := strings.HasPrefix(op.Name, "/logs/") || strings.HasSuffix(op.Name, ".lock") || strings.HasPrefix(op.Name, "/metadata/raft/") && strings.HasSuffix(op.Name, ".log")
+	safe := strings.HasPrefix(op.Name, "/logs/") || strings.HasSuffix(op.Name, ".lock") || (strings.HasPrefix(op.Name, "/metadata/raft/") && strings.HasSuffix(op.Name, ".log"))
 	if d != nil && op.Kind == disktest.OpSyncData && safe && strings.HasPrefix(op.Name, d.dir) {
 		select {
 		case <-time.After(d.each):

@@ -204,7 +204,7 @@ func TestLeadersMoveDuringUploads(t *testing.T) {
 	var down atomic.Bool
 	proxy.Set(func(r *http.Request) kit.Fault {
 		switch segment := strings.HasSuffix(r.URL.Path, ".seg"); {
-		case down.Load() || segment && rand.N(20) == 0:
+		case down.Load() || (segment && rand.N(20) == 0):
 			return kit.Fault{Status: http.StatusServiceUnavailable}
 		case segment && r.Method == http.MethodPut:
 			return kit.Fault{Delay: 60 * time.Millisecond, LoseAnswer: rand.N(20) == 0}

@@ -139,7 +139,7 @@ func TestBundlesThatOutliveTheirRetentionFailTheCheck(t *testing.T) {
 	t.Parallel()
 	z := twoZones(t, "bucket.write.retention.ms=1000")
 	z.store.Set(func(r *http.Request) (f kit.Fault) {
-		if r.URL.Query().Has("delete") || r.Method == http.MethodDelete && strings.Contains(r.URL.Path, "/bundles/") {
+		if r.URL.Query().Has("delete") || (r.Method == http.MethodDelete && strings.Contains(r.URL.Path, "/bundles/")) {
 			f.Status, f.Code = http.StatusForbidden, "AccessDenied"
 		}
 		return f

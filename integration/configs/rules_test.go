@@ -133,7 +133,7 @@ func TestDescriptions(t *testing.T) {
 		for _, k := range of.keys {
 			c, listed := response[k.Name]
 			delete(response, k.Name)
-			if k.Internal || kind == ofBroker && k.Effect != config.Effective && k.Dynamic == config.ReadOnly {
+			if k.Internal || (kind == ofBroker && k.Effect != config.Effective && k.Dynamic == config.ReadOnly) {
 				_, given := quick()[k.Name]
 				require.Equal(t, given, listed, "%s is shown where it is set", k.Name)
 				continue

@@ -206,7 +206,7 @@ func fileDeleteDelay(w way) {
 	}
 	w.eventually("the files of the second turn go at once", func() bool {
 		for _, name := range w.files(second, 0, "") {
-			if second == first && strings.HasPrefix(name, "00000000000000000004.") || second != first && strings.HasSuffix(name, ".deleted") {
+			if (second == first && strings.HasPrefix(name, "00000000000000000004.")) || (second != first && strings.HasSuffix(name, ".deleted")) {
 				return false
 			}
 		}

@@ -111,7 +111,7 @@ func midwayLife(t *testing.T, addr string, m *midwayDisk, life int) {
 		_, there := m.acked[topic]
 		delete(m.acked, topic) // until it is answered, either way
 		m.mu.Unlock()
-		if !there || topic == "doomed" && life > 0 {
+		if !there || (topic == "doomed" && life > 0) {
 			m.ack(topic, -1)
 			continue
 		}

@@ -148,7 +148,7 @@ func (c *Cluster) Start(ids ...int32) {
 	c.t.Helper()
 	var started []*Server
 	for i, s := range c.Nodes {
-		if slices.Contains(ids, int32(i+1)) || len(ids) == 0 && !s.Running() {
+		if slices.Contains(ids, int32(i+1)) || (len(ids) == 0 && !s.Running()) {
 			s.Spawn()
 			started = append(started, s)
 		}

@@ -120,7 +120,7 @@ func (r *Raw) Closed() bool {
 	_ = r.SetReadDeadline(time.Now().Add(10 * time.Second))
 	var b [1]byte
 	_, err := r.Read(b[:])
-	return errors.Is(err, io.EOF) || err != nil && !isTimeout(err)
+	return errors.Is(err, io.EOF) || (err != nil && !isTimeout(err))
 }
 
 func isTimeout(err error) bool {

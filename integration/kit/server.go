@@ -356,7 +356,7 @@ func (s *Server) Metric(name string, labels ...string) float64 {
 lines:
 	for line := range strings.SplitSeq(body, "\n") {
 		rest, ok := strings.CutPrefix(line, name)
-		if !ok || rest == "" || rest[0] != '{' && rest[0] != ' ' {
+		if !ok || rest == "" || (rest[0] != '{' && rest[0] != ' ') {
 			continue
 		}
 		for _, l := range labels {

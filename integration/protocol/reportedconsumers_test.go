@@ -82,7 +82,7 @@ func (tr *transcript) until(what string, partitions int, req *kmsg.ConsumerGroup
 			}
 			req.MemberEpoch = resp.MemberEpoch
 		}
-		return resp.ErrorCode != 0 || resp.Assignment != nil && n == partitions
+		return resp.ErrorCode != 0 || (resp.Assignment != nil && n == partitions)
 	})
 	tr.note("%s: %d has %d partitions", what, resp.ErrorCode, partitions)
 	return resp

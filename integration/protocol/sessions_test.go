@@ -233,7 +233,7 @@ func TestVersionsAndFeaturesAgree(t *testing.T) {
 		finalized[f.Name] = f.MaxVersionLevel
 		supported := false
 		for _, s := range av.SupportedFeatures {
-			supported = supported || s.Name == f.Name && s.MinVersion <= f.MinVersionLevel && f.MaxVersionLevel <= s.MaxVersion
+			supported = supported || (s.Name == f.Name && s.MinVersion <= f.MinVersionLevel && f.MaxVersionLevel <= s.MaxVersion)
 		}
 		require.True(t, supported, "%+v is finalised beyond what is supported", f)
 	}

@@ -190,7 +190,7 @@ func (w rightsWorld) fill(v reflect.Value, item string) {
 		values[map[bool]string{false: "ReplicaID", true: "ID"}[w.version >= 15]] = 99
 	}
 	// Metadata and DeleteTopics take a name or an id.
-	if either := w.key == 3 || w.key == 20; !either || w.subject == "shut" && (w.key == 20 || w.version >= 12) {
+	if either := w.key == 3 || w.key == 20; !either || (w.subject == "shut" && (w.key == 20 || w.version >= 12)) {
 		values["TopicID"] = w.ids[own]
 		if either {
 			delete(values, "Topic")

@@ -40,7 +40,7 @@ func (r *reading) add(line string) {
 func (r *reading) reached(count int) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return len(r.bad) > 0 || len(r.seen["events"]) >= count && len(r.seen["keyed"]) >= count
+	return len(r.bad) > 0 || (len(r.seen["events"]) >= count && len(r.seen["keyed"]) >= count)
 }
 
 func (r *reading) requireEachOnce(t *testing.T, count int) {

@@ -114,7 +114,7 @@ func disabledKeyLosesNothing(t *testing.T, minio *kit.MinIO) {
 		if r.Method == http.MethodPut && r.Header.Get("X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id") != kit.MinIOKMSKey {
 			t.Errorf("PUT %s names no key", r.URL)
 		}
-		if disabled.Load() && (r.Method == http.MethodPut || r.Method == http.MethodGet && !r.URL.Query().Has("prefix")) {
+		if disabled.Load() && (r.Method == http.MethodPut || (r.Method == http.MethodGet && !r.URL.Query().Has("prefix"))) {
 			return kit.Fault{Status: http.StatusBadRequest, Code: "KMS.DisabledException"}
 		}
 		return kit.Fault{}

@@ -45,7 +45,7 @@ func (w *world) create(name string) {
 		own[tierKey] = pick(w, "true", "true", "true", "false")
 	}
 	for _, k := range knobs {
-		if w.losses > 0 || w.chance(5) || k.key == policyKey && w.chance(3) {
+		if w.losses > 0 || w.chance(5) || (k.key == policyKey && w.chance(3)) {
 			own[k.key] = pick(w, k.values...)
 		}
 	}

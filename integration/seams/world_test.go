@@ -192,11 +192,11 @@ func (w *world) compare(when string) {
 	for tries := 1; ; tries++ {
 		got, want := w.portray(w.subject), w.portray(w.twin)
 		maps.DeleteFunc(want, func(f fact, _ string) bool {
-			return f.topic != "" && f.topic == w.deleted || slices.Contains(w.waiting, f.topic)
+			return (f.topic != "" && f.topic == w.deleted) || slices.Contains(w.waiting, f.topic)
 		})
 		differing := maps.Clone(got)
 		maps.Copy(differing, want)
-		maps.DeleteFunc(differing, func(f fact, _ string) bool { return got[f] == want[f] || w.exempt[f] || w.partial && f.topic == "" })
+		maps.DeleteFunc(differing, func(f fact, _ string) bool { return got[f] == want[f] || w.exempt[f] || (w.partial && f.topic == "") })
 		if len(differing) == 0 {
 			return
 		}

@@ -159,9 +159,9 @@ func (t *tally) take(e event) {
 		p.running = true
 	case "output":
 		p.output[e.Test] = append(p.output[e.Test], e.Output)
-		p.ended = p.ended || e.Test == "" && (e.Output == "PASS\n" || e.Output == "FAIL\n")
+		p.ended = p.ended || (e.Test == "" && (e.Output == "PASS\n" || e.Output == "FAIL\n"))
 		p.timedOut = p.timedOut || strings.HasPrefix(e.Output, "panic: test timed out")
-		p.cached = p.cached || e.Test == "" && strings.HasSuffix(e.Output, "\t(cached)\n")
+		p.cached = p.cached || (e.Test == "" && strings.HasSuffix(e.Output, "\t(cached)\n"))
 	case "pass", "fail", "skip":
 		if e.Test == "" {
 			t.finishPackage(p, e)

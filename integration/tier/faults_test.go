@@ -242,7 +242,7 @@ func storeDown(f *faults) {
 		f.proxy.Set(func(r *http.Request) kit.Fault {
 			hits.Add(1)
 			switch {
-			case r.Method == http.MethodGet || r.Method == http.MethodHead && outage.read.CutAfter == 0:
+			case r.Method == http.MethodGet || (r.Method == http.MethodHead && outage.read.CutAfter == 0):
 				return outage.read
 			case isPut(r) && isSegment(r) && rand.IntN(2) == 0:
 				return outage.segment
@@ -365,7 +365,7 @@ func (f *faults) read(topic string, offset int64) error {
 		req.MaxWaitMillis = 1000
 		p := c.Call(req).(*kmsg.FetchResponse).Topics[0].Partitions[0]
 		err = kerr.ErrorForCode(p.ErrorCode)
-		return err != nil && !errors.Is(err, kerr.RequestTimedOut) || len(p.RecordBatches) > 0
+		return (err != nil && !errors.Is(err, kerr.RequestTimedOut)) || len(p.RecordBatches) > 0
 	})
 	return err
 }

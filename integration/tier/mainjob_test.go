@@ -284,7 +284,7 @@ func mainJob(t *testing.T, b bucket, sz size, partitions int) {
 	})
 	kit.Eventually(t, 3*time.Minute, "every sealed segment is in the tier, and local retention has run", func() bool {
 		for _, p := range status(t, s).Partitions {
-			if p.PendingSegments > 0 || p.LocalStartOffset == 0 || sz.localBytes == int64(partitions) && p.LocalStartOffset < p.RemoteEndOffset {
+			if p.PendingSegments > 0 || p.LocalStartOffset == 0 || (sz.localBytes == int64(partitions) && p.LocalStartOffset < p.RemoteEndOffset) {
 				return false
 			}
 		}

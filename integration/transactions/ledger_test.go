@@ -110,7 +110,7 @@ func (l *ledger) mix(transactions, keys int) int64 {
 	for transactions > 0 {
 		writer := l.rng.IntN(len(l.writers))
 		l.put(writer, fmt.Sprint(l.rng.IntN(keys)), 100)
-		if writer < 2 && l.rng.IntN(3) > 0 || len(l.writers[writer].open) > 15 {
+		if (writer < 2 && l.rng.IntN(3) > 0) || len(l.writers[writer].open) > 15 {
 			transactions--
 			l.end(writer, transactions%2 == 0)
 		}

@@ -37,7 +37,7 @@ func Enter() {
 	// If the system refuses, the work runs at normal priority.
 	_ = unix.Setpriority(unix.PRIO_PROCESS, 0, min(20-prio+niceIncrement, niceMax))
 	attr, err := unix.SchedGetAttr(0, 0)
-	if err != nil || attr.Policy != unix.SCHED_NORMAL && attr.Policy != unix.SCHED_BATCH {
+	if err != nil || (attr.Policy != unix.SCHED_NORMAL && attr.Policy != unix.SCHED_BATCH) {
 		return
 	}
 	attr.Runtime = uint64(timeSlice)

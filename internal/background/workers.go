@@ -10,7 +10,7 @@ func (w *Workers) Running() int { return w.urgent + w.low }
 // CanStart reports whether another job may start if at most limit jobs should run. An urgent job may exceed the limit by one,
 // so that it does not wait for a low-priority job.
 func (w *Workers) CanStart(limit int, urgent bool) bool {
-	return w.Running() < limit || urgent && w.Running() == limit && w.low > 0
+	return w.Running() < limit || (urgent && w.Running() == limit && w.low > 0)
 }
 
 // Begin records that a job has started.

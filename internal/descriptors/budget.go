@@ -102,7 +102,7 @@ func (b *Budget) ClientsMax() int {
 // an operator can still delete topics.
 func (b *Budget) AdmitsClient() bool {
 	open := int(b.clients.Load())
-	return open < b.guaranteedSockets() || open < b.ClientsMax() && !b.exhausted()
+	return open < b.guaranteedSockets() || (open < b.ClientsMax() && !b.exhausted())
 }
 
 // PendingConnsMax returns how many accepted connections a listener may hold before they are served as a client or a node.

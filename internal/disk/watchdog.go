@@ -81,7 +81,7 @@ func (d *dirHealth) tick(oldestCallTicks int, synced bool) cluster.Condition {
 	if synced {
 		d.sinceSync = 0
 	}
-	switch d.hung = oldestCallTicks > ticksUntilHung || d.hung && d.sinceSlow < ticksUntilRecovered; {
+	switch d.hung = oldestCallTicks > ticksUntilHung || (d.hung && d.sinceSlow < ticksUntilRecovered); {
 	case d.hung:
 		return cluster.Unhealthy
 	case d.sinceSlow < ticksUntilHealthy:
@@ -139,7 +139,7 @@ func (w *Watchdog) tick(d *watchedDir) {
 	d.blocks.Store(v.hung && slices.ContainsFunc(d.earlier, func(c *callsBegunInTick) bool {
 		return c.age > ticksUntilSlow && c.running.Load() > c.syncing.Load()
 	}))
-	if v.hung || v.sinceSync >= idleTicksBeforeProbe && w.cfg.Probing() {
+	if v.hung || (v.sinceSync >= idleTicksBeforeProbe && w.cfg.Probing()) {
 		chans.Signal(d.probe)
 	}
 	if v.hung != wasHung {
@@ -199,7 +199,7 @@ func (w *Watchdog) Close() {
 func (w *Watchdog) dirOf(name string) *watchedDir {
 	name = path.Clean(name)
 	for _, d := range w.dirs {
-		if rest, ok := strings.CutPrefix(name, d.dir); ok && (rest == "" || rest[0] == '/') || d.dir == "." && !path.IsAbs(name) {
+		if rest, ok := strings.CutPrefix(name, d.dir); (ok && (rest == "" || rest[0] == '/')) || (d.dir == "." && !path.IsAbs(name)) {
 			return d
 		}
 	}

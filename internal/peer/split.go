@@ -111,7 +111,7 @@ func (s *splitListener) routeConn(ctx context.Context, raw net.Conn) (serve func
 	kept := stop()
 	silent := errors.Is(err, os.ErrDeadlineExceeded)
 	switch {
-	case !kept || err != nil && !silent:
+	case !kept || (err != nil && !silent):
 		_ = c.Close()
 	case first == nodeMagicByte || s.guard.TLS != nil || s.guard.NodesOnly:
 		<-s.unrouted
@@ -194,7 +194,7 @@ func (e encryptedConn) NetConn() net.Conn { return e.socket }
 func (s *splitListener) firstByte(raw net.Conn, timeout time.Duration) (c net.Conn, first byte, err error) {
 	for range timeout / firstByteTimeoutUnderLoad {
 		c, first, err = peekFirstByteWithin(raw, firstByteTimeoutUnderLoad)
-		if !errors.Is(err, os.ErrDeadlineExceeded) || !s.guard.NodesOnly && s.pending.Len() > min(s.mesh.pendingLimit(), unroutedConnsMax)/2 {
+		if !errors.Is(err, os.ErrDeadlineExceeded) || (!s.guard.NodesOnly && s.pending.Len() > min(s.mesh.pendingLimit(), unroutedConnsMax)/2) {
 			break
 		}
 	}

@@ -66,7 +66,7 @@ func (r *Reader) Uint() uint64 {
 		return 0
 	}
 	v, n := binary.Uvarint(r.b[r.pos:])
-	if n <= 0 || n > 1 && r.b[r.pos+n-1] == 0 {
+	if n <= 0 || (n > 1 && r.b[r.pos+n-1] == 0) {
 		r.Fail("bad number")
 		return 0
 	}

@@ -36,7 +36,7 @@ func applyObjectsAdopted(ctx Context, sum Summary, r Reader, ev AdoptedEvent) (E
 		return Edit{}, err
 	}
 	if len(ev.Segments) == 0 {
-		if e.Summary.LiveCount > 0 && ev.RemoteEnd != sum.RemoteEnd || e.Summary.LiveCount == 0 && ev.RemoteEnd != ev.LogStart {
+		if (e.Summary.LiveCount > 0 && ev.RemoteEnd != sum.RemoteEnd) || (e.Summary.LiveCount == 0 && ev.RemoteEnd != ev.LogStart) {
 			return Edit{}, request.Refuse(request.ErrSegmentNotContiguous, "no segment ends at offset %d", ev.RemoteEnd)
 		}
 		return e, nil
@@ -121,7 +121,7 @@ func (e *Edit) checkIDsAreFree(r Reader, added []request.RestoredSegment) error 
 		if err != nil {
 			return err
 		}
-		if seen[s.ID] || known && !slices.Contains(e.Delete, s.ID) {
+		if seen[s.ID] || (known && !slices.Contains(e.Delete, s.ID)) {
 			return request.Refuse(request.ErrInvalidRequest, "two segments have the id %s", s.ID)
 		}
 		seen[s.ID] = true

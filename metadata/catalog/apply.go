@@ -80,7 +80,7 @@ func checkLeaderEpoch(ctx Context, eventEpoch cluster.LeaderEpoch) error {
 
 func applyUploadStarted(ctx Context, sum Summary, r Reader, ev StartedEvent) (Edit, error) {
 	sp := ev.Span
-	if sp.End <= sp.Base || sp.Key == "" || sp.LeaderEpoch > ev.LeaderEpoch || ev.Rewrite && ev.Ahead {
+	if sp.End <= sp.Base || sp.Key == "" || sp.LeaderEpoch > ev.LeaderEpoch || (ev.Rewrite && ev.Ahead) {
 		return Edit{}, request.Refuse(request.ErrInvalidRequest,
 			"segment [%d, %d) of epoch %d under key %q is not well formed", sp.Base, sp.End, sp.LeaderEpoch, sp.Key)
 	}
@@ -249,7 +249,7 @@ func advanceLogStart(ctx Context, sum Summary, r Reader, ev LogStartEvent) (Edit
 	// the base offset of the batch containing the log start. BatchBase can advance even when the log start does not, for example
 	// after a lost log was recreated.
 	past := ev.Offset > sum.RemoteEnd
-	if ev.Offset < sum.LogStart || ev.Offset == sum.LogStart && !(past && ev.BatchBase > sum.RemoteEnd) {
+	if ev.Offset < sum.LogStart || (ev.Offset == sum.LogStart && !(past && ev.BatchBase > sum.RemoteEnd)) {
 		return Edit{Summary: sum}, nil
 	}
 	if err := ev.CheckBatchBase(sum); err != nil {
@@ -299,7 +299,7 @@ func applySegmentsRemoved(ctx Context, sum Summary, r Reader, ev RemovedEvent) (
 			continue
 		}
 		seen[id] = true
-		if s.State == Live && !ctx.Deleted || s.State == Started && ctx.NowMs < s.DeadlineMs {
+		if (s.State == Live && !ctx.Deleted) || (s.State == Started && ctx.NowMs < s.DeadlineMs) {
 			return Edit{}, request.Refuse(request.ErrInvalidSegmentState,
 				"segment %s is %s and its object may still be needed or written", id, s.State)
 		}

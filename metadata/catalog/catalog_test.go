@@ -288,7 +288,7 @@ func live(table *catalogtest.Table) iter.Seq[Segment] {
 
 func compare(t *rapid.T, what string, at int64, want *Segment) func(Segment, bool, error) {
 	return func(got Segment, ok bool, err error) {
-		if err != nil || ok != (want != nil) || ok && got != *want {
+		if err != nil || ok != (want != nil) || (ok && got != *want) {
 			t.Fatalf("by %s %d: %+v %t %v, want %+v", what, at, got, ok, err, want)
 		}
 	}

@@ -144,7 +144,7 @@ func (h *history) checkState() {
 		[...]int64{totals.LiveCount, totals.LiveBytes, totals.LiveSegmentBytes, totals.StartedCount, totals.DeadCount, totals.DeadBytes},
 		[...]int64{sum.LiveCount, sum.LiveBytes, sum.LiveSegmentBytes, sum.StartedCount, sum.DeadCount, sum.DeadBytes}, "C7")
 	require.True(t, sum.PurgePoint <= sum.CleanPoint && max(sum.CleanPoint, sum.Floor) <= max(sum.RemoteEnd, sum.LogStart), "%+v", sum)
-	require.True(t, !sum.Importing() || sum.Floor == 0 && sum.CleanPoint == 0 && sum.Readable().RemoteEnd <= sum.LogStart, "%+v", sum)
+	require.True(t, !sum.Importing() || (sum.Floor == 0 && sum.CleanPoint == 0 && sum.Readable().RemoteEnd <= sum.LogStart), "%+v", sum)
 	next, live := sum.RemoteEnd, listed(h.table)
 	for i, s := range slices.Backward(live) {
 		require.True(t, s.End == next && s.End > sum.LogStart, "C1, C3")
@@ -160,7 +160,7 @@ func (h *history) checkState() {
 			require.True(t, s.StartEpoch == sum.ImportEpoch, "C10")
 		} else {
 			require.True(t, found == s)
-			require.True(t, s.End <= sum.Floor || !s.Object.Rewritten && !s.Object.Imported, "C8")
+			require.True(t, s.End <= sum.Floor || (!s.Object.Rewritten && !s.Object.Imported), "C8")
 		}
 	}
 	require.LessOrEqual(t, next, sum.LogStart, "the tier holds the log's start")

@@ -140,7 +140,7 @@ func parseBootstrapServers(b *Broker, v values, advertised []Endpoint) error {
 		servers = append(servers, e.Address())
 		others = others || !b.isSelf(e, advertised)
 	}
-	if others || len(servers) > 1 && len(b.Voters) == 0 {
+	if others || (len(servers) > 1 && len(b.Voters) == 0) {
 		b.BootstrapServers = servers
 	}
 	if !b.HasRole(RoleController) && len(b.Peers()) == 0 {
@@ -154,7 +154,7 @@ func (b *Broker) isSelf(server Endpoint, advertised []Endpoint) bool {
 	if !b.HasRole(RoleController) {
 		return false
 	}
-	if v, ok := b.Voter(b.NodeID); ok && v.Address() == server.Address() || b.AdvertisedController.Address() == server.Address() {
+	if v, ok := b.Voter(b.NodeID); (ok && v.Address() == server.Address()) || b.AdvertisedController.Address() == server.Address() {
 		return true
 	}
 	l, listens := b.ControllerListener()
@@ -162,7 +162,7 @@ func (b *Broker) isSelf(server Endpoint, advertised []Endpoint) bool {
 		return false
 	}
 	if !isWildcardHost(l.Host) {
-		return l.Host == server.Host || isLoopback(l.Host) && isLoopback(server.Host) && (l.Host == "localhost" || server.Host == "localhost")
+		return l.Host == server.Host || (isLoopback(l.Host) && isLoopback(server.Host) && (l.Host == "localhost" || server.Host == "localhost"))
 	}
 	machine, _ := os.Hostname() // after an error the name is empty, which is harmless
 	return isLoopback(server.Host) || isWildcardHost(server.Host) || server.Host == machine ||
@@ -176,7 +176,7 @@ func checkClusterSettings(b *Broker) error {
 	switch {
 	case votes && !b.HasRole(RoleController):
 		return keyErr("process.roles", "process.roles=broker, but node.id=%d is in %s: use broker,controller, or a node.id that is not a voter's", b.NodeID, votersKey)
-	case listens || b.HasRole(RoleBroker) && (!votes || len(b.Voters) == 1):
+	case listens || (b.HasRole(RoleBroker) && (!votes || len(b.Voters) == 1)):
 		return checkReachableAddresses(b)
 	case !votes:
 		own.Port = 9093

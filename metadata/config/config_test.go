@@ -291,7 +291,7 @@ func TestEveryAcceptedKeyIsInTheReference(t *testing.T) {
 	listed := func(section, name string, effect Effect) bool {
 		return slices.ContainsFunc(strings.Split(section, "\n"), func(line string) bool {
 			cells := strings.Split(line, " | ")
-			return cells[0] == "| `"+name+"`" || effect != Effective && len(cells) == 2 && strings.Contains(cells[1], "`"+name+"`")
+			return cells[0] == "| `"+name+"`" || (effect != Effective && len(cells) == 2 && strings.Contains(cells[1], "`"+name+"`"))
 		})
 	}
 	for section, keys := range map[string][]Key{topics: TopicKeys(), groups: groupTable.sorted, brokers: BrokerKeys()} {

@@ -54,7 +54,7 @@ func parseConsoleRegistry(c *Console, v values) error {
 	const key = "console.schema.registry.url"
 	for _, address := range v.list(key) {
 		// The URL may not contain a password, because DescribeConfigs and logged errors would show it.
-		if u, err := url.Parse(address); err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil {
+		if u, err := url.Parse(address); err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" || u.User != nil {
 			return keyErr(key, "%s: want http://HOST:PORT or https://HOST:PORT; a login belongs in console.schema.registry.basic.auth.user.info", key)
 		}
 	}

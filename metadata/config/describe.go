@@ -157,7 +157,7 @@ func DescribeBroker(l Layers) []Value {
 			v.Null = v.Synonyms[0].Null
 			v.Source = v.Synonyms[0].Source
 		}
-		if (k.Effect != Effective && k.Dynamic == ReadOnly || k.Internal) && v.Source == SourceDefault {
+		if ((k.Effect != Effective && k.Dynamic == ReadOnly) || k.Internal) && v.Source == SourceDefault {
 			continue
 		}
 		out = append(out, v)

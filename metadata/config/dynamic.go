@@ -22,7 +22,7 @@ func findBrokerKey(name string) (Key, bool) {
 	if !ok {
 		// SASL keys also name a mechanism: listener.name.NAME.MECHANISM.KEY.
 		_, base, _ = strings.Cut(base, ".")
-		if k, ok = BrokerKey(base); !ok || k.Effect != Unsafe && !isPerMechanismKey(base) {
+		if k, ok = BrokerKey(base); !ok || (k.Effect != Unsafe && !isPerMechanismKey(base)) {
 			return Key{}, false
 		}
 	}

@@ -223,7 +223,7 @@ controlled.shutdown.max.retries controlled.shutdown.retry.backoff.ms auto.includ
 func obsoleteOrVendorKeyReason(key string) string {
 	for _, group := range obsoleteAndVendorKeys {
 		for name := range strings.FieldsSeq(group.names) {
-			if key == name || strings.HasSuffix(name, ".") && strings.HasPrefix(key, name) {
+			if key == name || (strings.HasSuffix(name, ".") && strings.HasPrefix(key, name)) {
 				return group.reason
 			}
 		}

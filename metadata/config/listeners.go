@@ -58,7 +58,7 @@ func parseEndpoints(key string, list []string) ([]Endpoint, error) {
 // isWildcardHost reports whether a host stands for every address of the machine.
 func isWildcardHost(host string) bool {
 	ip := net.ParseIP(host)
-	return host == "" || ip != nil && ip.IsUnspecified()
+	return host == "" || (ip != nil && ip.IsUnspecified())
 }
 
 func parseListeners(b *Broker, v values) error {

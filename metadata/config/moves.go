@@ -81,5 +81,5 @@ func (b *Broker) CheckCordons(value string) error {
 func sameDirectory(a, b string) bool {
 	absA, errA := filepath.Abs(a)
 	absB, errB := filepath.Abs(b)
-	return a == b || a != "" && errA == nil && errB == nil && absA == absB
+	return a == b || (a != "" && errA == nil && errB == nil && absA == absB)
 }

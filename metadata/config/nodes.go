@@ -49,7 +49,7 @@ func (b *Broker) IsNodeListener(name string) bool {
 
 // Authenticates reports whether a listener asks for a login or a certificate.
 func (b *Broker) Authenticates(listener string) bool {
-	return b.UsesSASL(listener) || b.UsesTLS(listener) && b.TLS[listener].ClientAuth != keystore.ClientAuthNone
+	return b.UsesSASL(listener) || (b.UsesTLS(listener) && b.TLS[listener].ClientAuth != keystore.ClientAuthNone)
 }
 
 func parseNodeSecurity(b *Broker, v values) error {

@@ -112,7 +112,7 @@ func saslKeys() []Key {
 // isSASLKey reports whether a key, with or without a prefix, is one of saslKeys.
 func isSASLKey(name string) bool {
 	return slices.ContainsFunc(saslKeys(), func(k Key) bool {
-		return name == k.Name || strings.HasPrefix(name, listenerPrefix) && strings.HasSuffix(name, "."+k.Name)
+		return name == k.Name || (strings.HasPrefix(name, listenerPrefix) && strings.HasSuffix(name, "."+k.Name))
 	})
 }
 

@@ -118,7 +118,7 @@ type offsetResetRule struct{}
 func (offsetResetRule) violation(key string, v any) string {
 	text := v.(string)
 	age, byDuration := strings.CutPrefix(text, "by_duration:")
-	if _, ok := isoDuration(age); ok && byDuration || text == "earliest" || text == "latest" {
+	if _, ok := isoDuration(age); (ok && byDuration) || text == "earliest" || text == "latest" {
 		return ""
 	}
 	return "Invalid value `" + text + "` for configuration " + key +

@@ -55,7 +55,7 @@ func ThrottleListContains(list string, partition, broker int32) bool {
 	}
 	for entry := range strings.SplitSeq(list, ",") {
 		p, b, pair := strings.Cut(strings.TrimSpace(entry), ":")
-		if p == "*" || pair && is(p, partition) && is(b, broker) {
+		if p == "*" || (pair && is(p, partition) && is(b, broker)) {
 			return true
 		}
 	}

@@ -150,7 +150,7 @@ func parseTLSListeners(b *Broker, v values) error {
 	// Container images and templates set ssl.* keys even if TLS is off, so they are normally tolerated. But if listeners is
 	// unset or client certificates are demanded, the TLS listener was probably forgotten.
 	for _, name := range nonDefaultTLSKeys(v) {
-		if v["listeners"] == "" || strings.HasSuffix(name, "ssl.client.auth") && strings.EqualFold(v[name], keystore.ClientAuthRequired) {
+		if v["listeners"] == "" || (strings.HasSuffix(name, "ssl.client.auth") && strings.EqualFold(v[name], keystore.ClientAuthRequired)) {
 			return keyErr(name, "%s is set, but no listener has TLS: add an SSL listener to listeners, or remove the line", name)
 		}
 	}

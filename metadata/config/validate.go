@@ -85,7 +85,7 @@ func validateTiered(c TopicCheck) error {
 	for _, unit := range []string{"ms", "bytes"} {
 		lag, local := l.int("remote.copy.lag."+unit), l.resolve(topicTable.byName["local.retention."+unit])
 		bound := local.value.(int64)
-		if total := l.int("retention." + unit); bound == -2 || local.source == SourceDefault && total >= 0 && total < bound {
+		if total := l.int("retention." + unit); bound == -2 || (local.source == SourceDefault && total >= 0 && total < bound) {
 			bound = total
 		}
 		if lag > 0 && bound >= 0 && lag > bound {

@@ -129,7 +129,7 @@ func checkAttachModeAllowsSegmentEvent(t *image.Topic, ev catalog.Event) error {
 	allowed := !t.IsAttached()
 	switch ev.(type) {
 	case catalog.AdoptedEvent:
-		allowed = t.AttachMode() == config.AttachFollowed || t.IsAttached() && t.Hold == cluster.HoldOffline
+		allowed = t.AttachMode() == config.AttachFollowed || (t.IsAttached() && t.Hold == cluster.HoldOffline)
 	case catalog.LogStartEvent:
 		allowed = !t.AttachMode().ReadOnly()
 	}

@@ -154,7 +154,7 @@ func (c *Controller) heartbeat(r request.Heartbeat) (request.Result, error) {
 	if !slices.Equal(r.OfflineDirs, b.OfflineDirs) && len(r.OfflineDirs) > 0 {
 		want.OfflineDirs = slices.Clone(r.OfflineDirs)
 	}
-	want.ShuttingDown = s.stopping || b.ShuttingDown && c.brokerHealth(b.ID) == cluster.Unhealthy
+	want.ShuttingDown = s.stopping || (b.ShuttingDown && c.brokerHealth(b.ID) == cluster.Unhealthy)
 	switch {
 	case r.WantFence:
 		want.Fenced = true

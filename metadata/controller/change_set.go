@@ -136,10 +136,10 @@ func (c *Controller) reconcileAllPartitions() error {
 // needsNoChange is a cheap check that reconciliation can skip a partition.
 func (c *changeSet) needsNoChange(part *image.Partition, settings config.Election) bool {
 	// A short ISR is settled if it needs no ELR and the other replicas are on record. Only its leader can expand it.
-	settled := len(part.ISR) == len(part.Replicas) || len(part.ISR)+len(part.OutOfSync) == len(part.Replicas) &&
-		len(part.ISR) >= int(part.MinISR) && len(part.ELR) == 0 && !planted.On(planted.CountWipedFollower)
+	settled := len(part.ISR) == len(part.Replicas) || (len(part.ISR)+len(part.OutOfSync) == len(part.Replicas) &&
+		len(part.ISR) >= int(part.MinISR) && len(part.ELR) == 0 && !planted.On(planted.CountWipedFollower))
 	if part.Leader == cluster.NoBroker || !settled || part.Reassigning() ||
-		c.clustered && part.MinISR != minISR(c.c.img, settings, len(part.Replicas)) {
+		(c.clustered && part.MinISR != minISR(c.c.img, settings, len(part.Replicas))) {
 		return false
 	}
 	return !slices.ContainsFunc(part.ISR, func(id cluster.BrokerID) bool {

@@ -22,7 +22,7 @@ func (c *Controller) moveLeadershipOffUnhealthyBrokers() {
 			continue
 		}
 		if !b.Active() || c.brokerHealth(b.ID) != cluster.Unhealthy || c.bestHealthOfOtherBrokers(b.ID) == cluster.Unhealthy ||
-			s.condition != cluster.Unhealthy && !c.hasRecentHeartbeat(b) { // expireSessions deals with a silent broker
+			(s.condition != cluster.Unhealthy && !c.hasRecentHeartbeat(b)) { // expireSessions deals with a silent broker
 			s.unfitSince = time.Time{}
 			continue
 		}

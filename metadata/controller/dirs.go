@@ -84,7 +84,7 @@ func (c *Controller) recordLostReplicas(b *image.Broker, next request.RegisterBr
 			unknown := gone && p.Dir(b.ID).IsZero() // the replica may have been in the directory that is gone
 			unknown = unknown || slices.Contains(next.Incomplete, cluster.TopicPartition{Topic: t.ID, Partition: int32(n)})
 			empty := missing[cluster.TopicPartition{Topic: t.ID, Partition: int32(n)}]
-			if !slices.Contains(p.Replicas, b.ID) || !unknown && !empty {
+			if !slices.Contains(p.Replicas, b.ID) || (!unknown && !empty) {
 				continue
 			}
 			d := set.newDraft(t, int32(n))

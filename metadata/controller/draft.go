@@ -45,7 +45,7 @@ func (d *partitionDraft) minISR(replicas int) int {
 // isReplicaOffline reports whether b's replica, or its log directory, has failed.
 func (d *partitionDraft) isReplicaOffline(b *image.Broker) bool {
 	dir := d.Dir(b.ID)
-	return dir == cluster.LostDirectory || !dir.IsZero() && slices.Contains(b.OfflineDirs, dir)
+	return dir == cluster.LostDirectory || (!dir.IsZero() && slices.Contains(b.OfflineDirs, dir))
 }
 
 // isReplicaAvailable reports whether a replica may be in the ISR.
@@ -91,13 +91,13 @@ func (d *partitionDraft) diskReplaced(id cluster.BrokerID) bool {
 		return false
 	}
 	dir := d.Dir(id)
-	return dir != d.lastInSyncDir(id) || !dir.IsZero() && !slices.Contains(b.LogDirs, dir)
+	return dir != d.lastInSyncDir(id) || (!dir.IsZero() && !slices.Contains(b.LogDirs, dir))
 }
 
 // mayHaveLostRecords reports whether a replica may have lost records since it was in sync.
 func (d *partitionDraft) mayHaveLostRecords(id cluster.BrokerID) bool {
 	b := d.set.brokers[id]
-	return d.diskReplaced(id) || b.Fenced && b.Unclean || d.isReplicaOffline(b) || slices.Contains(d.emptied, id)
+	return d.diskReplaced(id) || (b.Fenced && b.Unclean) || d.isReplicaOffline(b) || slices.Contains(d.emptied, id)
 }
 
 func (d *partitionDraft) isReplica(id cluster.BrokerID) bool { return slices.Contains(d.Replicas, id) }
@@ -153,7 +153,7 @@ func (d *partitionDraft) toChange() (command.PartitionChange, bool) {
 	d.PartitionEpoch++
 	// Bump the leader epoch also when a replica is removed: it deletes its log, so the leader must forget its progress. With
 	// write.path=bucket, bump it on ISR changes too, since they affect the leaders advertised to clients (forward B8).
-	if d.Leader != old.Leader || len(without(old.Replicas, d.Replicas)) > 0 || d.topic.Bucket() && !slices.Equal(d.ISR, old.ISR) {
+	if d.Leader != old.Leader || len(without(old.Replicas, d.Replicas)) > 0 || (d.topic.Bucket() && !slices.Equal(d.ISR, old.ISR)) {
 		d.LeaderEpoch++
 	}
 	change := command.PartitionChange{

@@ -16,7 +16,7 @@ func (d *partitionDraft) applyElectionRules() {
 	}
 	// A leader in controlled shutdown stays while no replica can take over.
 	stays := d.shuttingDown(d.Leader) && !slices.ContainsFunc(union(d.ISR, d.eligibleLeaderReplicas()), d.electable)
-	d.ISR = filter(d.ISR, func(id cluster.BrokerID) bool { return d.isReplicaAvailable(id) || stays && id == d.Leader })
+	d.ISR = filter(d.ISR, func(id cluster.BrokerID) bool { return d.isReplicaAvailable(id) || (stays && id == d.Leader) })
 	if d.topic.Hold == cluster.HoldOffline {
 		d.Leader = cluster.NoBroker
 	} else {
@@ -61,7 +61,7 @@ func (d *partitionDraft) lastLeader() cluster.BrokerID {
 		last = d.old.LastKnownELR[0]
 	}
 	// A recovered partition has had no leader, and its replicas are all empty.
-	if slices.Contains(d.emptied, last) || last == cluster.NoBroker && d.topic.Hold == cluster.HoldOffline {
+	if slices.Contains(d.emptied, last) || (last == cluster.NoBroker && d.topic.Hold == cluster.HoldOffline) {
 		return d.replicasByRecency()[0]
 	}
 	return last

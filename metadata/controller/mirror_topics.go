@@ -78,7 +78,7 @@ func (c *Controller) createMirrorTopic(
 }
 
 func (c *Controller) updateMirrorTopic(t *image.Topic, wanted request.MirrorTopic, load *replicaLoad) ([]command.Record, error) {
-	if id := t.MirrorSourceID(); t.MirrorStopped() != "" || !id.IsZero() && !wanted.SourceID.IsZero() && id != wanted.SourceID {
+	if id := t.MirrorSourceID(); t.MirrorStopped() != "" || (!id.IsZero() && !wanted.SourceID.IsZero() && id != wanted.SourceID) {
 		return nil, request.Refuse(request.ErrInvalidRequest, "Topic %s no longer follows the source's topic of that name.", t.Name)
 	}
 	after := maps.Clone(t.Configs)
@@ -145,7 +145,7 @@ func (c *Controller) promoteMirrorTopics(r request.PromoteMirrorTopics) error {
 	chosen := map[cluster.TopicID]bool{}
 	for _, id := range r.Topics {
 		t, ok := c.img.TopicByID(id)
-		if !ok || t.IsMirror() && t.Mirror() != r.Mirror {
+		if !ok || (t.IsMirror() && t.Mirror() != r.Mirror) {
 			return request.Refuse(request.ErrUnknownTopicID, "Mirror %s has no topic with id %s.", r.Mirror, id)
 		}
 		if t.IsMirror() && !chosen[id] {

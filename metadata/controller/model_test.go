@@ -218,10 +218,10 @@ func (m *model) observe(r *replica) {
 	if old == nil || old.PartitionEpoch != p.PartitionEpoch {
 		r.proposed = nil
 	}
-	if p.Leader != r.id || old != nil && old.LeaderEpoch == p.LeaderEpoch {
+	if p.Leader != r.id || (old != nil && old.LeaderEpoch == p.LeaderEpoch) {
 		return
 	}
-	if m.imposed || m.lastResort && (r.torn || m.folderLost) {
+	if m.imposed || (m.lastResort && (r.torn || m.folderLost)) {
 		m.committed, m.since = nil, p.LeaderEpoch
 	}
 	if !m.complete(r) {
@@ -261,7 +261,7 @@ func (m *model) lead(r *replica) {
 	}
 	change := request.ChangeISR{Partition: m.tp(), Broker: r.id, BrokerEpoch: m.epoch(r.id), LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch}
 	for _, id := range p.Replicas {
-		if at, ok := r.fetched[id]; ok && at.end == len(r.log) || slices.Contains(p.ISR, id) && m.rand.IntN(8) > 0 {
+		if at, ok := r.fetched[id]; (ok && at.end == len(r.log)) || (slices.Contains(p.ISR, id) && m.rand.IntN(8) > 0) {
 			change.ISR, change.Epochs = append(change.ISR, id), append(change.Epochs, at.epoch)
 		}
 	}

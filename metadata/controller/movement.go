@@ -105,7 +105,7 @@ func (c *Controller) recordCordonedDirs(b *image.Broker, dirs []cluster.Director
 	m.Cordoned = nil
 	for _, other := range c.img.Brokers() {
 		for _, dir := range other.LogDirs {
-			if other.ID == b.ID && slices.Contains(dirs, dir) || other.ID != b.ID && c.img.Cordoned(dir) {
+			if (other.ID == b.ID && slices.Contains(dirs, dir)) || (other.ID != b.ID && c.img.Cordoned(dir)) {
 				m.Cordoned = append(m.Cordoned, dir)
 			}
 		}

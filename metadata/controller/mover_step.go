@@ -99,21 +99,21 @@ func (r *replicaMoveTick) copyWeight(tp cluster.TopicPartition) int {
 // tell how long a broker has been down, so it keeps the moves that replace that broker's replicas.
 func (r *replicaMoveTick) isMoveStillNeeded(d *partitionDraft) bool {
 	return r.Rebalancing || slices.ContainsFunc(d.Removing, func(id cluster.BrokerID) bool {
-		return slices.Contains(r.leaving, id) || r.replacing && !d.isReplicaAvailable(id)
+		return slices.Contains(r.leaving, id) || (r.replacing && !d.isReplicaAvailable(id))
 	})
 }
 
 // moveCannotComplete reports whether a move's target broker stays down or is leaving, or its directory has failed.
 func (r *replicaMoveTick) moveCannotComplete(d *partitionDraft) bool {
 	return slices.ContainsFunc(d.Adding, func(id cluster.BrokerID) bool {
-		return slices.Contains(r.leaving, id) || !d.isReplicaAvailable(id) && !r.c.isWaitingForDownBroker(id)
+		return slices.Contains(r.leaving, id) || (!d.isReplicaAvailable(id) && !r.c.isWaitingForDownBroker(id))
 	})
 }
 
 // cancelMove cancels a move, unless a newly added replica is needed because an original replica is out of sync.
 func (d *partitionDraft) cancelMove(originalReplicas []cluster.BrokerID) bool {
 	counted := len(without(d.Adding, union(d.ISR, d.ELR, d.LastKnownELR))) < len(d.Adding)
-	if counted && len(without(d.Replicas, union(d.Adding, d.ISR))) > 0 || d.cancelReassignment() != nil {
+	if (counted && len(without(d.Replicas, union(d.Adding, d.ISR))) > 0) || d.cancelReassignment() != nil {
 		return false
 	}
 	d.setReplicas(union(filter(originalReplicas, d.isReplica), d.Replicas)) // restores the earlier preferred leader
@@ -197,7 +197,7 @@ func (r *replicaMoveTick) finishRebalanceOrDrain(plan *Plan) {
 		return
 	}
 	// A broker that has just returned gets time to catch up, so that it gets its full share.
-	if r.changeSet().electPreferredLeaders(r.recordSizeLimitReached) > 0 || plan.catchingUp && c.now.Sub(c.mover.recovered) < downBrokerTimeout {
+	if r.changeSet().electPreferredLeaders(r.recordSizeLimitReached) > 0 || (plan.catchingUp && c.now.Sub(c.mover.recovered) < downBrokerTimeout) {
 		return
 	}
 	r.Rebalancing, r.Balanced = false, union(r.Balanced, c.brokersTakingReplicas())

@@ -115,7 +115,7 @@ func omittedKeysNote(t *image.Topic, after map[string]string, replaces bool) str
 // request is an old AlterConfigs.
 func (c *Controller) checkTopicProtection(t *image.Topic, after map[string]string, replaces bool, batch *configBatch) error {
 	was, now := t.Protected(), config.IsProtected(after)
-	if t.Name == "" || !was && !now {
+	if t.Name == "" || (!was && !now) {
 		return nil
 	}
 	if err := config.ValidateTopicValues(after); err != nil { // an invalid value would be judged as the default

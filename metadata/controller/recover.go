@@ -121,7 +121,7 @@ func (c *Controller) checkRecoveryWindow(id cluster.TopicID) error {
 func (c *Controller) relaxRecoveryHolds(r request.EaseHolds) error {
 	var records []command.Record
 	for _, id := range r.Topics {
-		if t, ok := c.img.TopicByID(id); ok && (t.Hold == r.To+1 || t.IsAttached() && t.Hold > r.To) {
+		if t, ok := c.img.TopicByID(id); ok && (t.Hold == r.To+1 || (t.IsAttached() && t.Hold > r.To)) {
 			records = append(records, command.TopicHeld{Topic: id, Hold: r.To})
 		}
 	}

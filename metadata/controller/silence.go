@@ -73,7 +73,7 @@ func suggestsOwnFault(silent, unfenced int) bool {
 // paused or cannot commit. It is alone while it hears no broker of another node.
 func (c *Controller) noteOwnFaults(sinceLastTick time.Duration) {
 	paused := sinceLastTick >= c.cfg.Broker.SessionTimeout/2
-	if paused || c.cfg.LastCommit != nil && c.heartbeatOverdue(c.cfg.LastCommit(), c.now) {
+	if paused || (c.cfg.LastCommit != nil && c.heartbeatOverdue(c.cfg.LastCommit(), c.now)) {
 		c.absentAt = c.now
 	}
 	if !slices.ContainsFunc(c.img.Brokers(), func(b *image.Broker) bool { return b.ID != c.cfg.Node && c.hasRecentHeartbeat(b) }) {

@@ -61,7 +61,7 @@ func (c *Controller) createTopics(r request.CreateTopics) (request.Result, error
 	for n, nt := range r.Topics {
 		if result.Topics[n].Err == nil {
 			c.warnIgnoredConfigs(nt.Name, nt.Configs)
-			c.dirty = c.dirty || c.img.Clustered() && cluster.IsInternalTopic(nt.Name) // an internal topic may need more replicas
+			c.dirty = c.dirty || (c.img.Clustered() && cluster.IsInternalTopic(nt.Name)) // an internal topic may need more replicas
 		}
 	}
 	return result, nil

@@ -354,7 +354,7 @@ func (b *builder) applyPartitionsChanged(r command.PartitionsChanged) error {
 	t := b.mutableTopic(r.Topic)
 	b.clonePartitions(t)
 	before, existed := b.from.TopicByID(r.Topic)
-	bucket := t.now.Bucket() || existed && before.Bucket()
+	bucket := t.now.Bucket() || (existed && before.Bucket())
 	for _, c := range r.Changes {
 		if c.Partition < 0 || int(c.Partition) >= len(t.now.Partitions) {
 			return refuse("partition %d of topic %s does not exist", c.Partition, r.Topic)
@@ -363,7 +363,7 @@ func (b *builder) applyPartitionsChanged(r command.PartitionsChanged) error {
 		if c.PartitionEpoch != old.PartitionEpoch+1 {
 			return refuse("partition epoch %d of %s-%d after %d", c.PartitionEpoch, t.now.Name, c.Partition, old.PartitionEpoch)
 		}
-		if c.LeaderEpoch < old.LeaderEpoch || c.LeaderEpoch == old.LeaderEpoch && c.Leader != old.Leader {
+		if c.LeaderEpoch < old.LeaderEpoch || (c.LeaderEpoch == old.LeaderEpoch && c.Leader != old.Leader) {
 			return refuse("leader %d of %s-%d at leader epoch %d after %d",
 				c.Leader, t.now.Name, c.Partition, c.LeaderEpoch, old.LeaderEpoch)
 		}
@@ -423,7 +423,7 @@ func (b *builder) applyDirsAssigned(r command.DirsAssigned) error {
 func (b *builder) withReplicaMoved(copies []command.Copy, from command.Copy, to cluster.DirectoryID) []command.Copy {
 	at := slices.Index(copies, from)
 	broker, ok := b.to.Broker(from.Broker)
-	if at < 0 || !ok || !from.Dir.IsZero() && !broker.Online(from.Dir) {
+	if at < 0 || !ok || (!from.Dir.IsZero() && !broker.Online(from.Dir)) {
 		return copies
 	}
 	copies = slices.Clone(copies)

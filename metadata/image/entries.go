@@ -204,7 +204,7 @@ func Load(entries iter.Seq2[Entry, error]) (*Image, error) {
 
 func knownVersion(key []byte, version byte) bool {
 	extensible := len(key) > 0 && slices.Contains([]byte{brokerKey, partitionKey, pendingPartitionKey, metaKey, topicKey, pendingKey}, key[0])
-	return version == entryVersion || version == extendedEntryVersion && extensible
+	return version == entryVersion || (version == extendedEntryVersion && extensible)
 }
 
 // loadingTopic collects a topic's entries while the image is loaded.

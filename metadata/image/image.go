@@ -259,7 +259,7 @@ func (p *Partition) Dir(id cluster.BrokerID) cluster.DirectoryID {
 // FailedOn reports whether a broker's replica or its log directory has failed.
 func (p *Partition) FailedOn(b *Broker) bool {
 	dir := p.Dir(b.ID)
-	return dir == cluster.LostDirectory || !dir.IsZero() && slices.Contains(b.OfflineDirs, dir)
+	return dir == cluster.LostDirectory || (!dir.IsZero() && slices.Contains(b.OfflineDirs, dir))
 }
 
 // Reassigning reports whether a reassignment is running.

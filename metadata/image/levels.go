@@ -21,7 +21,7 @@ const FoundedAtLevel4 = "strandline.founded.at.4"
 // after something else has caused that upgrade.
 func (i *Image) UploadsMayOverlap() bool {
 	_, founded := i.meta.Features[FoundedAtLevel4]
-	return i.Level() >= CompactionLevel || founded && i.CompactionUnsupportedReason() == ""
+	return i.Level() >= CompactionLevel || (founded && i.CompactionUnsupportedReason() == "")
 }
 
 // CompactionUnsupportedReason says why no topic can be compacted in the tier yet, or "".

@@ -34,7 +34,7 @@ func Partitions(img *image.Image, leaving []cluster.BrokerID, sizes request.Size
 			tp := cluster.TopicPartition{Topic: t.ID, Partition: int32(n)}
 			placed := placement.PlacedPartition{Topic: t.Name, Index: tp.Partition, Replicas: p.TargetReplicas(), Bytes: sizes[tp]}
 			stays := !slices.ContainsFunc(leaving, func(id cluster.BrokerID) bool { return slices.Contains(placed.Replicas, id) })
-			placed.Pinned = p.Leader == cluster.NoBroker || stays && len(p.ISR) < int(p.MinISR)
+			placed.Pinned = p.Leader == cluster.NoBroker || (stays && len(p.ISR) < int(p.MinISR))
 			if p.Reassigning() {
 				_, own := img.MoveStartedByController(tp)
 				placed.Pinned = placed.Pinned || !own || stays

@@ -195,7 +195,7 @@ func (n *Node) verifyJoinerAddress(ctx context.Context, joiner *nodeInfo, former
 func (n *Node) checkNewNodeConfig(ctx context.Context, self *nodeInfo, req *joinRequest) error {
 	c, voters := &req.Info, n.raftMembers().voterIDs()
 	_, known := n.Image().Node(c.Node.ID)
-	agrees := slices.Equal(c.Voters, self.Voters) || slices.Equal(c.Voters, voters) || known && len(self.Voters) == 0
+	agrees := slices.Equal(c.Voters, self.Voters) || slices.Equal(c.Voters, voters) || (known && len(self.Voters) == 0)
 	if c.isConfiguredVoter() && !agrees {
 		if len(self.Voters) > 0 {
 			voters = self.Voters

@@ -106,7 +106,7 @@ func (d *metadataDir) check(node cluster.BrokerID) error {
 	switch {
 	case err != nil:
 		return d.dirErrorf(err, "%s cannot be understood: %v", metaPropertiesFileName, err)
-	case p.Format > metaprops.NewestFormat || p.Format > 0 && p.Version != metaprops.Version:
+	case p.Format > metaprops.NewestFormat || (p.Format > 0 && p.Version != metaprops.Version):
 		return d.dirErrorf(ErrNewerFormat, "its format %d is newer than %d, the newest that this version knows", p.Format, metaprops.NewestFormat)
 	case p.Format == 0 && p.NodeID == cluster.NoBroker && p.ClusterID == "":
 		e := d.dirErrorf(ErrForeignDirectory, "its %s is empty or damaged: it names no node and no cluster", metaPropertiesFileName)

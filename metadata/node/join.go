@@ -28,7 +28,7 @@ func (n *Node) probeAndCheckIdentity(ctx context.Context) (*probeRound, error) {
 		return v, duplicateIDError(n.id, s.at.Address)
 	}
 	// A single-node broker would serve clients immediately, so refuse to start if even one probed node is in another cluster.
-	if text, outnumbered := v.describeOtherCluster(); outnumbered || text != "" && !n.dir.clustered() {
+	if text, outnumbered := v.describeOtherCluster(); outnumbered || (text != "" && !n.dir.clustered()) {
 		e := n.dir.dirErrorf(ErrForeignDirectory, "it belongs to cluster.id %s, but %s", v.self.ClusterID, text)
 		e.Remedy = "two clusters cannot merge: correct controller.quorum.voters, or give this node empty directories to join the other"
 		return v, e

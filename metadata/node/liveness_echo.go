@@ -29,7 +29,7 @@ func (n *Node) AwaitFailover(ctx context.Context) {
 		for _, b := range img.Brokers() {
 			silent := !b.Fenced && n.live.pingUnlessAnsweredSince(b.ID, began.Add(-validFor))
 			e := n.live.evidenceFor(b.ID)
-			unsure = unsure || silent || time.Since(e.closed) < failoverWindow && e.mayHaveEnded(b.Incarnation) && leadsAnyPartition(img, b.ID)
+			unsure = unsure || silent || (time.Since(e.closed) < failoverWindow && e.mayHaveEnded(b.Incarnation) && leadsAnyPartition(img, b.ID))
 		}
 		if !unsure {
 			return

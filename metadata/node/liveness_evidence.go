@@ -86,12 +86,12 @@ func (e livenessEvidence) incarnationEnded(incarnation cluster.IncarnationID, ot
 			minConnected--
 		}
 	}
-	return e.down() && minConnected <= 0 || incarnation == e.replaced
+	return (e.down() && minConnected <= 0) || incarnation == e.replaced
 }
 
 // mayHaveEnded reports whether an incarnation has ended, or its connection has closed.
 func (e livenessEvidence) mayHaveEnded(incarnation cluster.IncarnationID) bool {
-	return incarnation == e.replaced || incarnation == e.running && !e.open
+	return incarnation == e.replaced || (incarnation == e.running && !e.open)
 }
 
 // isConnectionRefused reports whether err shows that nothing listens at the remote address. That

@@ -83,7 +83,7 @@ func (p *probeRound) describeOtherCluster() (text string, outnumbered bool) {
 			clusters[found.ClusterID]++
 			count := clusters[found.ClusterID]
 			text = fmt.Sprintf("node %d at %s belongs to another cluster, cluster.id %s", found.Node, s.at.Address, found.ClusterID)
-			outnumbered = 2*count > places || 2*count > len(p.self.Voters) && (count > 1 || !p.self.isConfiguredVoter()) && len(p.self.Voters) > 0
+			outnumbered = 2*count > places || (2*count > len(p.self.Voters) && (count > 1 || !p.self.isConfiguredVoter()) && len(p.self.Voters) > 0)
 		}
 	}
 	return text, outnumbered
@@ -148,7 +148,7 @@ func (p *probeRound) checkAgreesWithMajority(others []nodeInfo, differ mismatchC
 	switch {
 	case against < with:
 		return nil
-	case against > with || newest && p.self.Uptime >= configMismatchTieBreakTimeout:
+	case against > with || (newest && p.self.Uptime >= configMismatchTieBreakTimeout):
 		return configErrorf("%s", text)
 	}
 	return errors.New(text)

@@ -141,5 +141,5 @@ func includesController(views []quorumView, voters map[cluster.BrokerID]string, 
 			}
 		}
 	}
-	return present > 0 && present == len(voters) || answered(known) && 2*inTerm > len(voters)
+	return (present > 0 && present == len(voters)) || (answered(known) && 2*inTerm > len(voters))
 }

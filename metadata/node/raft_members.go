@@ -80,7 +80,7 @@ func (r raftMembers) nextChange(configuredVoters int) (memberChange, raftMember)
 		}
 	}
 	// A quorum of two fails if either voter does, so a sole voter waits for two candidates if three or more are configured.
-	if len(candidates) > 1 || len(candidates) == 1 && (len(voters) > 1 || configuredVoters <= 2) {
+	if len(candidates) > 1 || (len(candidates) == 1 && (len(voters) > 1 || configuredVoters <= 2)) {
 		return promoteMember, candidates[0]
 	}
 	for _, s := range r {

@@ -31,8 +31,8 @@ func (n *Node) resignControllerWhenUnhealthy(ctx context.Context) {
 		if own.Condition != cluster.Unhealthy {
 			fit = time.Now()
 		}
-		failing := own.Condition == cluster.Unhealthy || own.Condition == cluster.Degraded && n.loop.barriers.slow.Load() >= slowBarriersBeforeResigning
-		if own.Leader != n.id || own.Retiring || !failing && !n.loop.missesHeartbeats.Load() {
+		failing := own.Condition == cluster.Unhealthy || (own.Condition == cluster.Degraded && n.loop.barriers.slow.Load() >= slowBarriersBeforeResigning)
+		if own.Leader != n.id || own.Retiring || (!failing && !n.loop.missesHeartbeats.Load()) {
 			dialTimeout = every
 			continue
 		}
@@ -93,7 +93,7 @@ type controllerSuccessorSelector struct {
 // are broken.
 func (s controllerSuccessorSelector) bestSuccessor() (cluster.BrokerID, bool) {
 	able := slices.DeleteFunc(slices.Clone(s.others), func(o quorumView) bool {
-		return !s.couldLead(o) || !s.diskFailing && 1+s.countNodesReaching(o.Node) <= s.countNodesReaching(s.own.Node)
+		return !s.couldLead(o) || (!s.diskFailing && 1+s.countNodesReaching(o.Node) <= s.countNodesReaching(s.own.Node))
 	})
 	if len(able) == 0 {
 		return cluster.NoBroker, false
@@ -109,7 +109,7 @@ func (s controllerSuccessorSelector) couldLead(o quorumView) bool {
 		}
 	}
 	strands := slices.ContainsFunc(s.others, func(p quorumView) bool { return p.Node != o.Node && !slices.Contains(o.Reached, p.Node) })
-	well := o.Condition == cluster.Healthy || o.Condition == cluster.Degraded && s.longHang
+	well := o.Condition == cluster.Healthy || (o.Condition == cluster.Degraded && s.longHang)
 	electable := s.voters[o.Node] != "" && 2*votes > len(s.voters)
 	suitable := well && !o.Retiring && (s.diskFailing || !strands)
 	followsThisNode := o.Leader == s.own.Node && o.Term == s.own.Term

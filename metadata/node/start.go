@@ -228,7 +228,7 @@ func (n *Node) missingMetadataError() error {
 
 // withRejoinRemedy sets the error's remedy to a rejoin, if this node is a member of a cluster.
 func (n *Node) withRejoinRemedy(e *DirError) *DirError {
-	if n.dir.clustered() || n.cfg.Logs != nil && n.cfg.Logs.Clustered() {
+	if n.dir.clustered() || (n.cfg.Logs != nil && n.cfg.Logs.Clustered()) {
 		e.Remedy = "mount the right disk; to fetch the metadata from the other nodes and keep the logs, run: touch " + path.Join(n.dir.path, rejoinFileName)
 	}
 	return e

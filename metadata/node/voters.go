@@ -24,8 +24,8 @@ func (n *Node) raftMembers() (r raftMembers) {
 	for _, srv := range servers {
 		s := raftMember{server: srv.ID, node: nodeIDFromServerID(srv.ID), voter: srv.Voter}
 		p, own := n.quorum.Progress(srv.ID), srv.ID == serverID(n.id, n.dir.DirectoryID)
-		s.live = own || !p.Failing && time.Since(p.Contact) < raftContactTimeout
-		s.caughtUp = own || s.live && time.Since(p.CaughtUp) < raftContactTimeout
+		s.live = own || (!p.Failing && time.Since(p.Contact) < raftContactTimeout)
+		s.caughtUp = own || (s.live && time.Since(p.CaughtUp) < raftContactTimeout)
 		record, _ := img.Node(s.node)
 		s.obsolete = !own && record.Directory != directoryIDFromServerID(srv.ID)
 		s.demoted, s.hasControllerRole = record.Demoted, slices.Contains(record.Roles, config.RoleController)
@@ -46,8 +46,8 @@ func (n *Node) reconcileMembers(caughtUpServer string) error {
 			_, listed := n.cfg.Broker.Voter(int32(s.node))
 			// Trust caughtUpServer's own report if Raft has not received its first acknowledgement yet.
 			p := n.quorum.Progress(s.server)
-			s.caughtUp = applied && (s.caughtUp || s.server == caughtUpServer && !p.Failing && p.CaughtUp.IsZero())
-			s.autoPromote = claims && listed || m.replacedVoters[s.node]
+			s.caughtUp = applied && (s.caughtUp || (s.server == caughtUpServer && !p.Failing && p.CaughtUp.IsZero()))
+			s.autoPromote = (claims && listed) || m.replacedVoters[s.node]
 		}
 		what, s := r.nextChange(len(n.cfg.Broker.Voters))
 		if what == noChange {

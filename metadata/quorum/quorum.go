@@ -368,7 +368,7 @@ func (q *Quorum) Snapshot() error {
 	}
 	err := q.raft.Snapshot().Error()
 	// Raft declines to snapshot while a membership change is unapplied. That error has no sentinel, so match its text.
-	if errors.Is(err, raft.ErrNothingNewToSnapshot) || err != nil && strings.HasPrefix(err.Error(), "cannot take snapshot now") {
+	if errors.Is(err, raft.ErrNothingNewToSnapshot) || (err != nil && strings.HasPrefix(err.Error(), "cannot take snapshot now")) {
 		return nil
 	}
 	return err

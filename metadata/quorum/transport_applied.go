@@ -50,7 +50,7 @@ func (t *transport) skipApplied(rpc raft.RPC) (answered bool) {
 // the leader's and need no comparison with the local log. first is the local log's first index.
 func dropAppliedEntries(req *raft.AppendEntriesRequest, first, applied uint64) {
 	previous, count := req.PrevLogEntry, uint64(len(req.Entries))
-	if previous > applied || previous == applied && previous >= first {
+	if previous > applied || (previous == applied && previous >= first) {
 		return
 	}
 	// Cap the commit index at the request's last entry. Otherwise Raft could commit later local entries, which may be stale.

@@ -35,7 +35,7 @@ func (t *transport) SetHeartbeatHandler(handle func(raft.RPC)) {
 			return
 		}
 		req, ok := rpc.Command.(*raft.AppendEntriesRequest)
-		if term := t.q.raft.CurrentTerm(); ok && (req.Term > term || req.Term == term && t.q.raft.State() != raft.Follower) {
+		if term := t.q.raft.CurrentTerm(); ok && (req.Term > term || (req.Term == term && t.q.raft.State() != raft.Follower)) {
 			t.q.setLeaderHint(leaderHint{id: string(req.ID), term: req.Term, at: time.Now()})
 			select {
 			case t.incoming <- rpc:

@@ -81,7 +81,7 @@ func (h History) marksBetween(from, to uint64) []HistoryMark {
 // or h had a higher controller epoch than o at an index that both have applied.
 func (h History) contradicts(o History) bool {
 	return slices.ContainsFunc(h.Marks, func(m HistoryMark) bool {
-		return m.Previous < o.Applied && o.Applied < m.Index || m.Index <= o.Applied && m.Epoch > o.epochAt(m.Index)
+		return (m.Previous < o.Applied && o.Applied < m.Index) || (m.Index <= o.Applied && m.Epoch > o.epochAt(m.Index))
 	})
 }
 

@@ -316,7 +316,7 @@ func unionTagOf(n *avro.SchemaNode) string {
 
 // isOptionalUnion reports whether a union has at most one branch besides null.
 func isOptionalUnion(union *avro.SchemaNode) bool {
-	return len(union.Branches) < 2 || len(union.Branches) == 2 && nullable(union)
+	return len(union.Branches) < 2 || (len(union.Branches) == 2 && nullable(union))
 }
 
 func nullable(n *avro.SchemaNode) bool {

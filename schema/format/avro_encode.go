@@ -192,7 +192,7 @@ func (a *avroFromJSON) scalarBranch(n *avro.SchemaNode, value any) (chosen *avro
 		branch := &n.Branches[i]
 		switch native, ok := a.convertScalar(branch, value); {
 		case !ok:
-		case !whole || branch.Type != "float" && branch.Type != "double":
+		case !whole || (branch.Type != "float" && branch.Type != "double"):
 			return branch, native
 		case chosen == nil:
 			chosen, converted = branch, native

@@ -199,7 +199,7 @@ func compactJSON(text []byte) ([]byte, error) {
 func quotedSize(raw []byte, latin1 bool) int {
 	size := len(raw)
 	for _, c := range raw {
-		if c == '"' || c == '\\' || c == '\n' || latin1 && c > 0x7f {
+		if c == '"' || c == '\\' || c == '\n' || (latin1 && c > 0x7f) {
 			size++
 		} else if c < ' ' {
 			size += len("u0000")

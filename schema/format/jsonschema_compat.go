@@ -84,7 +84,7 @@ func (d *jsonDiff) compareTermLists(readers, writers []schemaTerm) (problems []P
 	}
 	for i, r := range readers {
 		// A reader's union is also satisfied if several of the writer's constraints together imply one of its branches.
-		if !uncovered(r) || r.union != "" && slices.ContainsFunc(r.branches(), func(b *subschema) bool { return !slices.ContainsFunc(d.terms(b), uncovered) }) {
+		if !uncovered(r) || (r.union != "" && slices.ContainsFunc(r.branches(), func(b *subschema) bool { return !slices.ContainsFunc(d.terms(b), uncovered) })) {
 			continue
 		}
 		if len(writers) != len(readers) {
@@ -257,7 +257,7 @@ func (k *keywordDiff) compare(types []string) {
 		return
 	}
 	for _, t := range types {
-		if r.Types != nil && !slices.ContainsFunc(r.Types.ToStrings(), func(own string) bool { return own == t || own == "number" && t == "integer" }) {
+		if r.Types != nil && !slices.ContainsFunc(r.Types.ToStrings(), func(own string) bool { return own == t || (own == "number" && t == "integer") }) {
 			k.addProblem("", "the reader's \"type\" is %v, and the writer allows %v", r.Types, types)
 			return
 		}
@@ -300,7 +300,7 @@ func (k *keywordDiff) compareValues(types []string) {
 		known[k.spendOnMapKey(fmt.Sprintf("%T %#v", v, v))] = true
 	}
 	for _, v := range written {
-		possible := slices.Contains(types, typeOf(v)) || typeOf(v) == "number" && slices.Contains(types, "integer")
+		possible := slices.Contains(types, typeOf(v)) || (typeOf(v) == "number" && slices.Contains(types, "integer"))
 		if possible && !known[k.spendOnMapKey(fmt.Sprintf("%T %#v", v, v))] {
 			k.addProblem("", "the reader's %q lacks the writer's value %v", keyword, v)
 		}

@@ -61,7 +61,7 @@ func (c *jsonCompileCostEstimator) chargeValue(tree any, pathBytes int, resource
 		for _, key := range v.keys {
 			if target, ok := v.values[key].(string); ok && (key == "$ref" || strings.HasSuffix(key, "Ref")) {
 				_, pointer, _ := strings.Cut(target, "#/")
-				if parent, name, _ := strings.Cut(pointer, "/"); pointer != "" && (parent != "definitions" && (parent != "$defs" || !c.modern) || strings.Contains(name, "/")) {
+				if parent, name, _ := strings.Cut(pointer, "/"); pointer != "" && ((parent != "definitions" && (parent != "$defs" || !c.modern)) || strings.Contains(name, "/")) {
 					c.unindexed[[2]any{resource, target}] = true
 				}
 			}

@@ -114,7 +114,7 @@ func (p *protoPrinter) option(text string) { p.line("option %s;", text) }
 
 // mapOrGroupMessage returns the message that a map or a group declares, or nil.
 func mapOrGroupMessage(f pr.FieldDescriptor) pr.MessageDescriptor {
-	if f.IsMap() || f.Kind() == pr.GroupKind && f.Syntax() == pr.Proto2 {
+	if f.IsMap() || (f.Kind() == pr.GroupKind && f.Syntax() == pr.Proto2) {
 		return f.Message()
 	}
 	return nil
@@ -162,7 +162,7 @@ func (p *protoPrinter) printMessageBody(m pr.MessageDescriptor) {
 	fields := toSlice(m.Fields())
 	nested := standaloneMessages(m.Messages(), m.Extensions(), fields...)
 	// Keep map and group fields in place among nested messages: they declare messages, so moving them changes message indexes.
-	movable := len(nested) == m.Messages().Len() || len(nested) == 0 && !slices.ContainsFunc(fields, func(f pr.FieldDescriptor) bool { return f.Kind() == pr.GroupKind })
+	movable := len(nested) == m.Messages().Len() || (len(nested) == 0 && !slices.ContainsFunc(fields, func(f pr.FieldDescriptor) bool { return f.Kind() == pr.GroupKind }))
 	if p.normalize && movable {
 		slices.SortFunc(fields, func(a, b pr.FieldDescriptor) int { return cmp.Compare(a.Number(), b.Number()) })
 	}
@@ -223,7 +223,7 @@ func (p *protoPrinter) printReserved(items []string, names pr.Names) {
 
 func (p *protoPrinter) field(f pr.FieldDescriptor) {
 	label := ""
-	if f.IsList() || f.HasOptionalKeyword() || f.Syntax() == pr.Proto2 && !f.IsMap() && oneofOf(f) == nil {
+	if f.IsList() || f.HasOptionalKeyword() || (f.Syntax() == pr.Proto2 && !f.IsMap() && oneofOf(f) == nil) {
 		label = f.Cardinality().String() + " "
 	}
 	var options []string

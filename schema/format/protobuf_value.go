@@ -206,7 +206,7 @@ func (p *protoSizeChecker) checkField(f pr.FieldDescriptor, kind protowire.Type,
 	items := 0 // elements of a packed list
 	switch k := f.Kind(); {
 	case f.Message() != nil && (kind == protowire.BytesType || kind == protowire.StartGroupType):
-		p.merges = p.merges || seenBefore && f.Cardinality() != pr.Repeated
+		p.merges = p.merges || (seenBefore && f.Cardinality() != pr.Repeated)
 		return p.checkMessage(f.Message(), value, depth+1)
 	case k == pr.StringKind:
 		p.mustSpend(0, quotedSize(value, false))

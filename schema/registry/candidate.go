@@ -47,7 +47,7 @@ func (s *State) parseCandidate(subject string, in Schema, normalize, includeDele
 		return c, invalidSchemaError(err)
 	}
 	c.Text = c.parsed.Text()
-	if byDefault := s.EffectiveSettings(subject).Normalize; normalize || byDefault != nil && *byDefault {
+	if byDefault := s.EffectiveSettings(subject).Normalize; normalize || (byDefault != nil && *byDefault) {
 		if c.Text, err = c.parsed.Normalized(s.budget); err != nil {
 			return c, invalidSchemaError(err)
 		}

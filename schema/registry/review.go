@@ -43,7 +43,7 @@ func (s *State) Review(c Change) (Change, error) {
 		return c, err
 	}
 	known, found := s.findVersion(in, slices.DeleteFunc(slices.Clone(b.live), func(v Version) bool {
-		return c.ID != 0 && v.ID != c.ID || c.Version != 0 && v.Number != c.Version
+		return (c.ID != 0 && v.ID != c.ID) || (c.Version != 0 && v.Number != c.Version)
 	}))
 	c.review = &schemaCheckResult{basis: b, schema: in.Schema, known: known}
 	if !found && in.Text != c.Schema.Text { // the stored form can be larger, and must stay readable

@@ -44,7 +44,7 @@ func (o Options) New(urls string, settings map[string]string) (*sr.Client, error
 	var user *url.Userinfo
 	for text := range strings.SplitSeq(urls, ",") {
 		u, err := url.Parse(strings.TrimSpace(text))
-		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
+		if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" {
 			// The error does not quote the URL, which may hold a password.
 			return nil, errors.New("the schema registry's URL is not valid; want http://HOST:PORT or https://HOST:PORT, or several separated by commas")
 		}

@@ -108,7 +108,7 @@ func (r *Registry) readAsLeader(ctx context.Context, q readRequest) (out readRes
 	}
 	out.To = q.From
 	if epoch, known := log.EpochAt(q.From.Next - 1); q.From.Topic != q.Leadership.Topic || q.From.Next > end.Offset ||
-		known && q.From.Epoch != cluster.NoLeaderEpoch && epoch != q.From.Epoch {
+		(known && q.From.Epoch != cluster.NoLeaderEpoch && epoch != q.From.Epoch) {
 		out.Reset, out.To = true, replayPosition{q.Leadership.Topic, log.LogStartOffset(), cluster.NoLeaderEpoch}
 	}
 	if out.To.Next < end.Offset {

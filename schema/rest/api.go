@@ -118,7 +118,7 @@ func (a *API) route(ctx context.Context, c *call, r Request) (any, error) {
 	status := http.StatusNotFound
 	for _, route := range routes {
 		pattern := strings.Split(route.path[1:], "/")
-		if !slices.EqualFunc(pattern, parts, func(want, part string) bool { return want == part || strings.HasPrefix(want, "{") && part != "" }) {
+		if !slices.EqualFunc(pattern, parts, func(want, part string) bool { return want == part || (strings.HasPrefix(want, "{") && part != "") }) {
 			continue
 		}
 		status = http.StatusMethodNotAllowed
@@ -158,7 +158,7 @@ func (c *call) parsePath(pattern, parts []string) (err error) {
 			c.version = int(number)
 			if strings.EqualFold(part, "latest") {
 				c.version = registry.LatestVersion
-			} else if notNumber != nil || number < 1 && number != registry.LatestVersion {
+			} else if notNumber != nil || (number < 1 && number != registry.LatestVersion) {
 				return registry.Errorf(registry.CodeInvalidVersion,
 					"The specified version '%s' is not a valid version id. Allowed values are between [1, 2^31-1] and the string \"latest\"", part)
 			}

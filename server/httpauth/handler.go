@@ -104,7 +104,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "The broker serves no clients now: "+strings.Join(h.cfg.Ready().Reasons, "; "), http.StatusServiceUnavailable)
 	case strings.HasPrefix(path, staticPath) && isReadRequest(r):
 		h.cfg.Pages.Routes.ServeHTTP(w, r)
-	case path == "/console" || path == "/console/" || !h.policy.secured && (path == loginPath || path == logoutPath):
+	case path == "/console" || path == "/console/" || (!h.policy.secured && (path == loginPath || path == logoutPath)):
 		http.Redirect(w, r, "/", http.StatusSeeOther)
 	case path == loginPath:
 		h.logIn(w, r)

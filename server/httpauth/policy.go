@@ -90,7 +90,7 @@ func (p authPolicy) consoleURL(b *config.Broker) string {
 		if everywhere {
 			u.Host = "localhost:" + u.Port()
 		}
-		if onLoopback(address) || b.Console.Enable == config.ConsoleOn && (!p.secured || everywhere || u.Scheme == "https") {
+		if onLoopback(address) || (b.Console.Enable == config.ConsoleOn && (!p.secured || everywhere || u.Scheme == "https")) {
 			return u.String()
 		}
 	}

@@ -127,5 +127,5 @@ func (se *sessions) dropExpired(now time.Time) {
 }
 
 func (s *session) expired(now time.Time) bool {
-	return !now.Before(s.expires) || s.requests == 0 && now.Sub(s.used) >= sessionIdleTimeout || !s.Current()
+	return !now.Before(s.expires) || (s.requests == 0 && now.Sub(s.used) >= sessionIdleTimeout) || !s.Current()
 }

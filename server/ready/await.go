@@ -49,7 +49,7 @@ func Await(ctx context.Context, b Broker) error {
 		if servable && !b.Coordinates.Load() {
 			b.Coordinates.Store(b.Settled(time.Since(served)))
 		}
-		if servable && len(unopened) == 0 && b.Coordinates.Load() || clustered && time.Since(unfenced) >= peersTimeout {
+		if (servable && len(unopened) == 0 && b.Coordinates.Load()) || (clustered && time.Since(unfenced) >= peersTimeout) {
 			b.Coordinates.Store(true)
 			return nil
 		}

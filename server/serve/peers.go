@@ -53,7 +53,7 @@ func (n *Node) brokerEndpoint(id cluster.BrokerID) (peer.Endpoint, bool) {
 func (n *Node) fillInAdvertisedHosts(ctx context.Context) error {
 	b := &n.cfg.Broker
 	unnamed := func(e config.Endpoint) bool { return e.Host == "" }
-	if len(b.Peers()) == 0 || !unnamed(b.ControllerEndpoint()) && !slices.ContainsFunc(b.AdvertisedListeners, unnamed) {
+	if len(b.Peers()) == 0 || (!unnamed(b.ControllerEndpoint()) && !slices.ContainsFunc(b.AdvertisedListeners, unnamed)) {
 		return nil
 	}
 	host, err := peer.DiscoverOwnHost(ctx, n.cfg.Network, b.Peers(), func() {

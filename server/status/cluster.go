@@ -260,7 +260,7 @@ func adminURLWithAdvertisedHost(admin, advertisedAddress string) string {
 	scheme, listener, _ := strings.Cut(admin, "://")
 	bound, port, err := net.SplitHostPort(listener)
 	host, _, _ := net.SplitHostPort(advertisedAddress)
-	if err != nil || host == "" || bound != "" && !net.ParseIP(bound).IsUnspecified() {
+	if err != nil || host == "" || (bound != "" && !net.ParseIP(bound).IsUnspecified()) {
 		return admin
 	}
 	return scheme + "://" + net.JoinHostPort(host, port)

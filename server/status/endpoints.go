@@ -159,7 +159,7 @@ func (r *Reporter) ResponseForClient(ctx context.Context, caller authorizer.Righ
 	build := kafkaOnlyEndpoints[u.Path]
 	if build == nil {
 		always := u.Path == report.ClusterPath || u.Path == report.ClientsPath || u.Path == report.TrafficPath || u.Path == report.MirrorsPath
-		if build = endpoints[u.Path]; build == nil || !always && !caller.Console && !r.Meta.Image().Clustered() {
+		if build = endpoints[u.Path]; build == nil || (!always && !caller.Console && !r.Meta.Image().Clustered()) {
 			return nil
 		}
 	}

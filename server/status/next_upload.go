@@ -40,7 +40,7 @@ func (r *Reporter) sealDeadline(replica *replicas.ReplicaReport) time.Time {
 		return replica.SealsBy
 	}
 	byLag := r.Parts.Backup.SealDeadline(&replica.Status, replica.Settings)
-	if byLag.IsZero() || !replica.SealsBy.IsZero() && replica.SealsBy.Before(byLag) {
+	if byLag.IsZero() || (!replica.SealsBy.IsZero() && replica.SealsBy.Before(byLag)) {
 		return replica.SealsBy
 	}
 	return byLag

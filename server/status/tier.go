@@ -38,7 +38,7 @@ func (r *Reporter) localTierStatus(topic cluster.TopicID) report.Tier {
 	}
 	for p := range r.Replicas.All() {
 		s := p.Status()
-		if !s.Tiered || !topic.IsZero() && topic != s.Partition.Topic {
+		if !s.Tiered || (!topic.IsZero() && topic != s.Partition.Topic) {
 			continue
 		}
 		summary, _ := r.Meta.Catalog().Summary(s.Partition)

@@ -40,7 +40,7 @@ func (r *Reporter) missingVoters(img *image.Image, nodes []report.Node) (missing
 		id := cluster.BrokerID(v.ID)
 		record, member := img.Node(id)
 		_, joined := r.joined.Load(id)
-		if removed := record.Demoted || joined && !member; !removed && !slices.Contains(voting, id) {
+		if removed := record.Demoted || (joined && !member); !removed && !slices.Contains(voting, id) {
 			missing = append(missing, id)
 		}
 	}

@@ -31,7 +31,7 @@ func arrayOf(items string) string { return `{"type": "array", "items": ` + items
 func filled(t testing.TB, row map[string]json.RawMessage) string {
 	row = maps.Clone(row)
 	maps.DeleteFunc(row, func(name string, v json.RawMessage) bool {
-		return name[0] == '_' && name != Error || string(v) == "null"
+		return (name[0] == '_' && name != Error) || string(v) == "null"
 	})
 	text, err := json.Marshal(row)
 	require.NoError(t, err)

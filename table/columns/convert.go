@@ -142,7 +142,7 @@ func (co *conversion) decodeJSONAs(c *column, text []byte) (value, bool) {
 		return value{}, false
 	}
 	v, err := co.jsonDocument(t, text)
-	if err != nil || t.kind == kindDouble && math.Abs(v.f) >= 1<<53 && !slices.ContainsFunc(text, func(b byte) bool { return b == '.' || b > '9' }) {
+	if err != nil || (t.kind == kindDouble && math.Abs(v.f) >= 1<<53 && !slices.ContainsFunc(text, func(b byte) bool { return b == '.' || b > '9' })) {
 		return value{}, false // a double would round such an integer
 	}
 	out, ok := co.convert(c, t, t, &v)

@@ -158,7 +158,7 @@ func (e *layoutExtender) adaptColumn(c *column, t, enclosingUnion *node, keepTyp
 	case c.widensTo(t) && !keepType:
 		e.setColumnType(c, t)
 	case c.kind != t.kind || c.kind == kindDecimal:
-		return c.kind == kindJSON || c.holdsAllValuesOf(t) || c.kind == kindDouble && t.kind == kindInt
+		return c.kind == kindJSON || c.holdsAllValuesOf(t) || (c.kind == kindDouble && t.kind == kindInt)
 	case c.kind == kindStruct:
 		e.addFields(c, t, false)
 	case c.kind >= kindList:
@@ -196,7 +196,7 @@ func (e *layoutExtender) completeLabel(c *column, t, enclosingUnion *node, keepT
 		return
 	}
 	for _, b := range enclosingUnion.branches() {
-		if !e.spend(1+len(b.fields)+len(b.aliases), 0) || b.node != t && b.kind == t.kind && (c.mayBeRenamedTo(b.node) || !c.mayBeRenamedTo(t)) {
+		if !e.spend(1+len(b.fields)+len(b.aliases), 0) || (b.node != t && b.kind == t.kind && (c.mayBeRenamedTo(b.node) || !c.mayBeRenamedTo(t))) {
 			return
 		}
 	}
@@ -222,7 +222,7 @@ func (e *layoutExtender) addColumn(parent *column, l label, t *node) {
 		name += "_" + as
 	}
 	name = sanitizeName(name)
-	for (parent.byLowerName[strings.ToLower(name)] != nil || parent == e.root && isReserved(name)) && e.spend(len(name), 0) {
+	for (parent.byLowerName[strings.ToLower(name)] != nil || (parent == e.root && isReserved(name))) && e.spend(len(name), 0) {
 		name += "_"
 	}
 	c := e.newColumn(parent, name, l, t)

@@ -96,7 +96,7 @@ func typesOf(s *jsonschema.Schema) []string {
 	case s.Types != nil:
 		types := s.Types.ToStrings()
 		number := slices.Contains(types, "number")
-		return slices.DeleteFunc(types, func(t string) bool { return t == "null" || t == "integer" && number })
+		return slices.DeleteFunc(types, func(t string) bool { return t == "null" || (t == "integer" && number) })
 	case len(s.Properties) > 0:
 		return []string{"object"}
 	case s.Enum != nil && !slices.ContainsFunc(s.Enum.Values, notText), s.Const != nil && !notText(*s.Const):
@@ -281,7 +281,7 @@ func jsonNumber(t *node, raw []byte) (value, error) {
 		}
 	}
 	f, err := strconv.ParseFloat(string(raw), 64)
-	if err != nil || t.kind == kindLong && (math.Abs(f) >= 1<<53 || !isWholeJSONNumber(raw)) {
+	if err != nil || (t.kind == kindLong && (math.Abs(f) >= 1<<53 || !isWholeJSONNumber(raw))) {
 		return value{}, fmt.Errorf("%.40s does not fit a %s", raw, t.kind)
 	}
 	return value{set: true, n: int64(f), f: f, bytes: raw}, nil

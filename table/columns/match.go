@@ -11,7 +11,7 @@ import (
 // union. A record keeps its columns when the root changes to or from a union.
 func (l *Layout) hasTopLevelColumns(t, root *node) bool {
 	wrapped := slices.ContainsFunc(l.root.byField[wholeValueField], func(c *column) bool {
-		return c.kind == kindUnion && slices.ContainsFunc(c.children, func(b *column) bool { return b.Field == t.name || t.named() && slices.Contains(b.Avro, t.name) })
+		return c.kind == kindUnion && slices.ContainsFunc(c.children, func(b *column) bool { return b.Field == t.name || (t.named() && slices.Contains(b.Avro, t.name)) })
 	})
 	if t == root {
 		return t.kind == kindStruct && (l.root.Spread || !wrapped)
@@ -40,7 +40,7 @@ func (c *column) renamedByUserTo(name string, record *node) bool {
 // candidateColumns returns columns in the order in which to try them for type t. A column that was created for t comes first.
 func candidateColumns(columns []*column, t *node) []*column {
 	i := slices.IndexFunc(columns, func(c *column) bool {
-		return t.named() && slices.Contains(c.Avro, t.name) || c.Branch && !c.Further && c.Field == t.name
+		return (t.named() && slices.Contains(c.Avro, t.name)) || (c.Branch && !c.Further && c.Field == t.name)
 	})
 	if i <= 0 {
 		return columns
@@ -51,7 +51,7 @@ func candidateColumns(columns []*column, t *node) []*column {
 // acceptsAvroName reports whether the column may store an Avro type with t's name. enclosingUnion is t itself if t is in no
 // union.
 func (c *column) acceptsAvroName(t, enclosingUnion *node) bool {
-	if t.avro == "" || c.kind == kindUnion || c.Avro == nil && !t.named() {
+	if t.avro == "" || c.kind == kindUnion || (c.Avro == nil && !t.named()) {
 		return true
 	}
 	for _, name := range c.Avro {
@@ -104,5 +104,5 @@ func (c *column) widensTo(t *node) bool {
 	if decimal, ok := c.Type.(iceberg.DecimalType); ok {
 		return t.kind == kindDecimal && decimal.Scale() == t.scale && decimal.Precision() < t.precision
 	}
-	return c.kind == kindInt && t.kind == kindLong || c.kind == kindFloat && t.kind == kindDouble
+	return (c.kind == kindInt && t.kind == kindLong) || (c.kind == kindFloat && t.kind == kindDouble)
 }

@@ -73,7 +73,7 @@ func (n *node) unwrapOptional() *node { return cmp.Or(n.optional, n) }
 func (n *node) named() bool { return n.avro != "" && n.avro != unnamedAvroType }
 
 // retainsJSONText reports whether decoded values of this type keep their original JSON text in value.bytes.
-func (n *node) retainsJSONText() bool { return n.kind == kindJSON || n.json && n.kind != kindString }
+func (n *node) retainsJSONText() bool { return n.kind == kindJSON || (n.json && n.kind != kindString) }
 
 // branches returns the branches of a union, or else the type itself.
 func (n *node) branches() []field {

@@ -49,7 +49,7 @@ func (s *session) findTruncation(ctx context.Context, gap *rules.Gap, log rules.
 			record, err := reader.FirstRecord(ctx, i, from, to)
 			if record != nil {
 				found, err = s.table.HasRecord(ctx, record)
-				tableLacksRecord = tableLacksRecord || err == nil && !found
+				tableLacksRecord = tableLacksRecord || (err == nil && !found)
 			}
 			return err
 		})

@@ -245,7 +245,7 @@ func (s *session) closeFiles(ctx context.Context, maxOpenFiles int, maxOpenBytes
 	for _, f := range p.open {
 		maxOpenBytes -= f.Bytes()
 	}
-	for len(p.open) > maxOpenFiles || maxOpenBytes < 0 && len(p.open) > 0 {
+	for len(p.open) > maxOpenFiles || (maxOpenBytes < 0 && len(p.open) > 0) {
 		if p.uploaded == nil {
 			p.since = time.Now().Unix()
 		}

@@ -309,7 +309,7 @@ func (s *session) maintain(ctx context.Context) error {
 		s.trackWaiting(stepExpire, began, err)
 	}
 	began = time.Now()
-	for conflicts := 0; conflicts < 3 && (s.caughtUp && s.ExitAtEnd || time.Since(began) < max(s.Interval, time.Second)); {
+	for conflicts := 0; conflicts < 3 && ((s.caughtUp && s.ExitAtEnd) || time.Since(began) < max(s.Interval, time.Second)); {
 		var tidy bool
 		err := s.attemptWithTimeout(stepMaintain, func() (err error) {
 			if tidy, err = s.table.Maintain(ctx); errors.Is(err, warehouse.ErrConflict) {

@@ -70,7 +70,7 @@ func ChooseManifestsToMerge(manifests []File) []File {
 func chooseMerge(files []File, targetBytes int64, evenIfFewFiles bool) []File {
 	small := slices.DeleteFunc(slices.Clone(files), func(f File) bool { return f.Bytes >= targetBytes/2 })
 	crowded := len(small) > smallFilesMax
-	if len(small) < 2 || !crowded && !evenIfFewFiles {
+	if len(small) < 2 || (!crowded && !evenIfFewFiles) {
 		return nil
 	}
 	slices.SortFunc(small, func(a, b File) int { return cmp.Or(cmp.Compare(a.Bytes, b.Bytes), cmp.Compare(a.Path, b.Path)) })
@@ -118,7 +118,7 @@ func Expire(snapshots []Snapshot, refs []Ref, table Keep, now time.Time) (snapsh
 		bytes += s.Bytes
 		idle, ageMs := now.Sub(replaced), now.Sub(s.Time).Milliseconds()
 		usual := (i < snapshotsKept || idle < snapshotAgeKept) && (i < snapshotsMin || bytes <= snapshotBytesMax) && idle <= snapshotAgeMax
-		young := func(k Keep, unset bool) bool { return k.AgeMs == 0 && unset || k.AgeMs > 0 && ageMs <= k.AgeMs }
+		young := func(k Keep, unset bool) bool { return (k.AgeMs == 0 && unset) || (k.AgeMs > 0 && ageMs <= k.AgeMs) }
 		var kept, inBranch bool
 		for j, ref := range refs {
 			switch main := ref.Name == "main"; {

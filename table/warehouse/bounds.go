@@ -55,7 +55,7 @@ func dropIncompleteColumnBounds(footer *metadata.FileMetaData, nans map[int]int6
 		for _, group := range footer.RowGroups {
 			chunk := group.Columns[i].MetaData
 			s := chunk.Statistics
-			partial = partial || s == nil || s.GetNullCount() < chunk.NumValues && (s.MinValue == nil || s.MaxValue == nil)
+			partial = partial || s == nil || (s.GetNullCount() < chunk.NumValues && (s.MinValue == nil || s.MaxValue == nil))
 		}
 		for _, group := range footer.RowGroups {
 			if s := group.Columns[i].MetaData.Statistics; partial && s != nil {

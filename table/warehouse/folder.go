@@ -98,7 +98,7 @@ func (f *folderCatalog) load(ctx context.Context) (table.Metadata, string, error
 	}
 	newest := all[len(all)-1]
 	url := f.files.url(newest.Key)
-	if known := f.newest; known.Key != newest.Key || known.Bytes != newest.Bytes || !known.Modified.IsZero() && !known.Modified.Equal(newest.Modified) {
+	if known := f.newest; known.Key != newest.Key || known.Bytes != newest.Bytes || (!known.Modified.IsZero() && !known.Modified.Equal(newest.Modified)) {
 		loaded, err := table.NewFromLocation(ctx, nil, url, f.files.reader, nil)
 		if err != nil {
 			return nil, "", fmt.Errorf("read %s: %w", url, err)

@@ -220,8 +220,8 @@ func (t *Table) deleteOrphans(ctx context.Context, now time.Time) error {
 			return err
 		}
 		name := path.Base(info.Key)
-		known := strings.HasPrefix(info.Key, root+"data/") && path.Ext(name) == ".parquet" ||
-			strings.HasPrefix(info.Key, root+"metadata/") && (path.Ext(name) == ".avro" || strings.HasPrefix(name, "probe-"))
+		known := (strings.HasPrefix(info.Key, root+"data/") && path.Ext(name) == ".parquet") ||
+			(strings.HasPrefix(info.Key, root+"metadata/") && (path.Ext(name) == ".avro" || strings.HasPrefix(name, "probe-")))
 		if known && now.Sub(info.Modified) > rules.OrphanFileMinAge && (t.warehouse.Catalog == nil || strings.HasPrefix(name, t.namePrefix())) {
 			old[info.Key] = true
 		}

@@ -64,11 +64,11 @@ func (t *Table) findPosition(ctx context.Context, meta table.Metadata) (rules.Po
 		}
 	}
 	position, err := parse(property, meta.LastUpdatedMillis())
-	sameRows := last.Snapshot == 0 || last.Rows != "" && last.Rows == summaryOf(meta.CurrentSnapshot())["total-records"]
+	sameRows := last.Snapshot == 0 || (last.Rows != "" && last.Rows == summaryOf(meta.CurrentSnapshot())["total-records"])
 	undone := slices.ContainsFunc(meta.Snapshots(), func(s table.Snapshot) bool {
 		return s.SequenceNumber > oldest.SequenceNumber && summaryOf(&s)[positionKey] != ""
 	})
-	if err == nil && (undone || next != last.Snapshot && !sameRows) {
+	if err == nil && (undone || (next != last.Snapshot && !sameRows)) {
 		err = rules.Gaps{{Cause: rules.RolledBack, Snapshot: oldest.SnapshotID, Offsets: position.Offsets}}
 	}
 	return position, err

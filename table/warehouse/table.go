@@ -135,7 +135,7 @@ func (t *Table) Create(ctx context.Context, start rules.Position) error {
 func (t *Table) Load(ctx context.Context) error {
 	meta, url, err := t.catalog.load(ctx)
 	switch {
-	case t.meta != nil && (errors.Is(err, ErrNoTable) || err == nil && meta.TableUUID() != t.meta.TableUUID()):
+	case t.meta != nil && (errors.Is(err, ErrNoTable) || (err == nil && meta.TableUUID() != t.meta.TableUUID())):
 		return ErrReplaced
 	case err != nil:
 		return err

@@ -64,7 +64,7 @@ func nextAction(s uploadState) uploadAction {
 		return actionNone
 	}
 	first := s.archivable[0]
-	if s.logStart > s.summary.LogStart || s.logStart == s.summary.LogStart && s.resumeBatchIsLost(first.Base) {
+	if s.logStart > s.summary.LogStart || (s.logStart == s.summary.LogStart && s.resumeBatchIsLost(first.Base)) {
 		return actionSetLogStart
 	}
 	later := s.tailBytes

@@ -17,7 +17,7 @@ func (a *Archiver) beginImport(ctx context.Context, t *partitionTask, r Replica,
 		return false, err
 	}
 	end, epoch, err := r.SealForImport()
-	if errors.Is(err, partition.ErrNotLeader) || err == nil && epoch != s.epoch {
+	if errors.Is(err, partition.ErrNotLeader) || (err == nil && epoch != s.epoch) {
 		return true, nil // the caller chooses the next action afresh
 	}
 	if err == nil {

@@ -95,11 +95,11 @@ func (p *uploadPipeline) startDueUploads(ctx context.Context) {
 			s.archivable = s.archivable[1:]
 		}
 		// A pipeline marks either all or none of its objects as imported, so it must stop at the import's end offset.
-		if s.summary.RemoteEnd > from || p.importing && from >= s.summary.ImportEnd || nextAction(s) != actionUpload {
+		if s.summary.RemoteEnd > from || (p.importing && from >= s.summary.ImportEnd) || nextAction(s) != actionUpload {
 			return
 		}
 		segment, found, _ := firstSegmentWithBatches(p.r, s.archivable, from)
-		if !found || len(p.attempts) > 0 && !(p.canStartParallelUpload(segment.Bytes) && a.acquireUploadSlot(len(p.attempts))) {
+		if !found || (len(p.attempts) > 0 && !(p.canStartParallelUpload(segment.Bytes) && a.acquireUploadSlot(len(p.attempts)))) {
 			return
 		}
 		p.startUpload(ctx, layout, segment)
@@ -108,7 +108,7 @@ func (p *uploadPipeline) startDueUploads(ctx context.Context) {
 
 // canStartParallelUpload reports whether one more parallel upload of this size adds throughput and meets the deadline.
 func (p *uploadPipeline) canStartParallelUpload(bytes int64) bool {
-	useful := len(p.attempts) < 2 || p.a.cfg.AllowsOverlap() && p.bytes < inFlightBytesTarget
+	useful := len(p.attempts) < 2 || (p.a.cfg.AllowsOverlap() && p.bytes < inFlightBytesTarget)
 	return useful && float64(p.bytes+bytes) <= p.budget
 }
 

@@ -264,7 +264,7 @@ func (f *Follower) record(tp cluster.TopicPartition, p *followed, began time.Tim
 // after the call, or when ctx ends. The step outlasts ctx, so a later read gains from it. In a branch, the step only
 // skips what the source has expired. Other partitions are left alone. missedEnd is the offset after the object's records.
 func (f *Follower) Refresh(ctx context.Context, tp cluster.TopicPartition, missedEnd cluster.Offset) error {
-	if t, ok := f.cfg.Metadata.Image().TopicByID(tp.Topic); !ok || !isFollowed(t) && t.AttachMode() != config.AttachBranch {
+	if t, ok := f.cfg.Metadata.Image().TopicByID(tp.Topic); !ok || (!isFollowed(t) && t.AttachMode() != config.AttachBranch) {
 		return nil
 	}
 	refreshed, err := f.queueRefresh(tp, missedEnd)

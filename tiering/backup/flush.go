@@ -244,7 +244,7 @@ func (run *flushRun) applyResults(img *image.Image, offsetsTopic string, items [
 		switch {
 		case it.Done && records:
 			s.Partitions++
-		case it.Done || records && gap.Topic == "":
+		case it.Done || (records && gap.Topic == ""):
 		case it.Held && gap.Topic != "" && now.Sub(run.blockedSince[id]) >= blockedFlushItemTimeout:
 			gap.Reason, gap.Offline = it.Why, broker == cluster.NoBroker
 			s.NotCovered = append(s.NotCovered, gap)

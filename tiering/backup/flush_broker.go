@@ -126,7 +126,7 @@ func (w *Writer) advancePartitionFlush(it *FlushItem) error {
 	if uploadedEndOffset(&s) < it.End {
 		w.cfg.ExpediteUpload(it.Partition, it.End)
 	}
-	if it.Bytes > 0 || !held && uploadedEndOffset(&s) < it.End {
+	if it.Bytes > 0 || (!held && uploadedEndOffset(&s) < it.End) {
 		it.Why = w.cfg.UploadError(it.Partition)
 		return nil
 	}

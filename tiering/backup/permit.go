@@ -20,7 +20,7 @@ type Guard interface {
 
 // StoreInUse reports whether the cluster uses its store. If not, only a flush writes there.
 func (w *Writer) StoreInUse() bool {
-	return w.cfg.Gate.InUse() || w.cfg.Broker.Static["remote.store.url"] != "" && !w.cfg.Gate.TierIsOff()
+	return w.cfg.Gate.InUse() || (w.cfg.Broker.Static["remote.store.url"] != "" && !w.cfg.Gate.TierIsOff())
 }
 
 // confirmMayWrite returns nil once the image is up to date and this broker may change the store.

@@ -46,7 +46,7 @@ const (
 
 // mustAwaitRecovery reports whether saving the snapshot or the group offsets must wait for a recovery to finish (B6).
 func (s saveTrigger) mustAwaitRecovery(img *image.Image, id Series) bool {
-	return s != onRecovery && (img.Recovering() || id == SnapshotSeries && len(img.TopicsWithHold(cluster.HoldOffline)) > 0)
+	return s != onRecovery && (img.Recovering() || (id == SnapshotSeries && len(img.TopicsWithHold(cluster.HoldOffline)) > 0))
 }
 
 // forcesWrite reports whether to write a backup object even if it is unchanged. A flush always writes the
@@ -346,7 +346,7 @@ func (w *Writer) writeIfChanged(ctx context.Context, layout manifest.Layout, id 
 	if err != nil {
 		return err
 	}
-	if c.sum == s.sum && !trigger.forcesWrite(id) || c.empty && len(s.names) == 0 {
+	if (c.sum == s.sum && !trigger.forcesWrite(id)) || (c.empty && len(s.names) == 0) {
 		s.known, s.sum = true, c.sum
 		return nil
 	}

@@ -142,7 +142,7 @@ func (d *deleter) reportOutcome(err error) {
 // occasionally, because other brokers write bundles that it never reads.
 func (d *deleter) listingDue() bool {
 	return d.listed.IsZero() || d.uses != d.s.uses.Load() ||
-		d.Used() && time.Since(d.listed) >= max(d.s.cfg.Settings.Retention, idleListIntervalMin)
+		(d.Used() && time.Since(d.listed) >= max(d.s.cfg.Settings.Retention, idleListIntervalMin))
 }
 
 // listingStart returns the minute at which the next listing starts.

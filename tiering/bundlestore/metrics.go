@@ -35,7 +35,7 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 	const unavailable, help = "strandline_bucket_store_unavailable", "1 while bucket topics go direct because this broker cannot write (put) or download (get) bundles."
 	reg.MustRegister(m.bundles, m.bytes,
 		m.gauge(prometheus.GaugeOpts{Name: unavailable, Help: help, ConstLabels: prometheus.Labels{"verb": "put"}}, func(s *Store) float64 {
-			return oneIf(s.writes.refusing(time.Now()) || s.forbidden && time.Since(s.writes.refused) < refusalMetricWindow)
+			return oneIf(s.writes.refusing(time.Now()) || (s.forbidden && time.Since(s.writes.refused) < refusalMetricWindow))
 		}),
 		m.gauge(prometheus.GaugeOpts{Name: unavailable, Help: help, ConstLabels: prometheus.Labels{"verb": "get"}}, func(s *Store) float64 {
 			return oneIf(s.reads.refusing(time.Now()))

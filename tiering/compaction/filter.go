@@ -92,8 +92,8 @@ func (f *recordFilter) appendMarker(dst []byte, b recordbatch.Batch, last bool) 
 	f.needsMarker[b.ProducerID()] = false
 	// Also check the aborted transaction list, because an imported object's producer snapshot may omit an open transaction.
 	entry, aborts := f.aborted[b.BaseOffset()]
-	needed = needed || aborts && f.preceded && entry.First < f.base
-	if needed || !known && f.producersUnknown || last || b.NextOffset() > f.purge {
+	needed = needed || (aborts && f.preceded && entry.First < f.base)
+	if needed || (!known && f.producersUnknown) || last || b.NextOffset() > f.purge {
 		if aborts {
 			f.markers[b.BaseOffset()] = true
 		}
@@ -131,7 +131,7 @@ func (f *recordFilter) keeps(r recordbatch.KeyedRecord) (bool, error) {
 	if dead, err := f.dead(r.Offset); dead || err != nil || r.Key == nil {
 		return false, err
 	}
-	if r.Offset < f.logStart || r.Tombstone && r.Offset < f.purge {
+	if r.Offset < f.logStart || (r.Tombstone && r.Offset < f.purge) {
 		return false, f.forget(r.Key)
 	}
 	e := keyindex.Entry{Offset: r.Offset, Kind: keyindex.Value, Bytes: r.Bytes}

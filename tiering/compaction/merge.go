@@ -68,7 +68,7 @@ func (m merger) rewriteJobWithNeighbours(seed int, reasons []rewriteReason) rewr
 	g := m.singleObjectGroup(seed)
 	take := func(i int) bool {
 		wider, ok := m.extendGroup(g, i)
-		if ok = ok && (reasons[i] != noReason || m.isSmall(wider.keptBytes()-g.keptBytes()) && m.worthRewriting(wider.dead, wider.bytes)); ok {
+		if ok = ok && (reasons[i] != noReason || (m.isSmall(wider.keptBytes()-g.keptBytes()) && m.worthRewriting(wider.dead, wider.bytes))); ok {
 			g = wider
 		}
 		return ok

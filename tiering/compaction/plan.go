@@ -47,7 +47,7 @@ func (p *planner) objectsToIndex() []liveObject {
 // removed. It skips a clean point that frees no tombstone or marker, since that would delay the next one.
 func (p *planner) fullyCompactedOffsetToRecord() (cluster.Offset, bool) {
 	at, waiting := p.nextTombstonePurgeTime()
-	if waiting && at.After(p.now) || p.tombstonePurgeDelay() == config.Forever {
+	if (waiting && at.After(p.now)) || p.tombstonePurgeDelay() == config.Forever {
 		return 0, false
 	}
 	recorded, point := p.summary.CleanPoint, p.fullyCompactedOffset()

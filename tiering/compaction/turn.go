@@ -44,7 +44,7 @@ func (e *objectError) Unwrap() error { return e.err }
 // damaged reports whether the object itself is missing or corrupt, as opposed to the store being unavailable.
 func (e *objectError) damaged() bool {
 	return errors.Is(e, segmentobject.ErrCorrupt) || errors.Is(e, objstore.ErrNotFound) || errors.Is(e, objstore.ErrRange) ||
-		errors.Is(e, io.ErrUnexpectedEOF) && !objstore.IsRetriable(e)
+		(errors.Is(e, io.ErrUnexpectedEOF) && !objstore.IsRetriable(e))
 }
 
 func readError(o *liveObject, err error) error { return &objectError{o.ID, o.Key, err} }

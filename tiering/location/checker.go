@@ -158,7 +158,7 @@ func (c *Checker) runDueStoreComparisons(ctx context.Context) {
 		return !slices.ContainsFunc(others, func(b Broker) bool { return b.Node == id })
 	})
 	for _, b := range others {
-		if f, known := c.comparisons[b.Node]; !known || f.broker.Epoch != b.Epoch || !f.due.IsZero() && !time.Now().Before(f.due) {
+		if f, known := c.comparisons[b.Node]; !known || f.broker.Epoch != b.Epoch || (!f.due.IsZero() && !time.Now().Before(f.due)) {
 			comparing.Go(func() { c.recordComparison(b, c.compareStoreWithPeer(ctx, b.Endpoint)) })
 		}
 	}

@@ -310,7 +310,7 @@ func (o *Ownership) evaluateClaims(ctx context.Context, location string) error {
 	}
 	known, watching := record.Incarnations[location], l.currentState() == leaseWatching
 	v := classifyLatestClaim(last, known)
-	if last != nil && (last.Incarnation == l.incarnation || watching && !last.same(l.watch.seen)) {
+	if last != nil && (last.Incarnation == l.incarnation || (watching && !last.same(l.watch.seen))) {
 		return o.handleNewClaim(ctx, *last, known)
 	}
 	if watching {

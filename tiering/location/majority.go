@@ -34,7 +34,7 @@ func (c *Checker) pollClaims(ctx context.Context) claimTally {
 		defer c.mu.Unlock()
 		if d.Holds {
 			sum.held++
-			sum.lowerHolds = sum.lowerHolds || b.Unfenced && b.Node < self
+			sum.lowerHolds = sum.lowerHolds || (b.Unfenced && b.Node < self)
 		} else if err == nil {
 			sum.notHeld++
 		}

@@ -104,7 +104,7 @@ func (c *Checker) fetchStoreInfo(ctx context.Context, to peer.Endpoint) (brokerS
 // mayBeSameStore reports whether two addresses can name one store. A folder can have
 // several paths, and a bucket several endpoints.
 func mayBeSameStore(a, b objstore.Location) bool {
-	return a.Scheme == b.Scheme && (!a.IsBucket() || a.Bucket == b.Bucket && a.Prefix == b.Prefix)
+	return a.Scheme == b.Scheme && (!a.IsBucket() || (a.Bucket == b.Bucket && a.Prefix == b.Prefix))
 }
 
 // compareStoreWithPeer tests whether another broker shares this broker's store, by writing a test object and asking that broker to read it.

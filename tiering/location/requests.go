@@ -39,7 +39,7 @@ func (g *Gate) RestrictTiering(ctx context.Context, req request.Request) (reques
 	case request.AlterConfigs:
 		why, err := g.tieringUnavailableReason(ctx, slices.ContainsFunc(req.Resources, func(a request.AlterConfig) bool {
 			return slices.ContainsFunc(a.Ops, func(op request.ConfigOp) bool {
-				return op.Key == image.RemoteStorageEnableKey || op.Key == config.WritePathKey && isBucketWritePath(op.Value)
+				return op.Key == image.RemoteStorageEnableKey || (op.Key == config.WritePathKey && isBucketWritePath(op.Value))
 			})
 		}))
 		req.Resources = slices.Clone(req.Resources)

@@ -204,7 +204,7 @@ func (d *decoder) uvarintMax(limit uint64) uint64 {
 		return 0
 	}
 	v, n := binary.Uvarint(d.b[d.pos:])
-	if n <= 0 || v > limit || n > 1 && d.b[d.pos+n-1] == 0 {
+	if n <= 0 || v > limit || (n > 1 && d.b[d.pos+n-1] == 0) {
 		d.fail("bad number")
 		return 0
 	}
@@ -334,7 +334,7 @@ func (d *decoder) segments() []Segment {
 		s.ID = d.id()
 		s.Base = end + cluster.Offset(d.varint())
 		s.End = s.Base + cluster.Offset(d.nonNegative())
-		if s.Base < 0 || s.End < s.Base || i > 0 && s.Base < end {
+		if s.Base < 0 || s.End < s.Base || (i > 0 && s.Base < end) {
 			d.fail("segments out of order")
 		}
 		s.LeaderEpoch = d.epoch()

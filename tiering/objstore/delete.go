@@ -74,7 +74,7 @@ func DeletedKeys(keys []string, err error) []string {
 // store has neither deleted nor refused any key: the store is then down or overloaded, and the caller should pause.
 func MayDeleteMore(err error) bool {
 	partial, isPartial := errors.AsType[*DeleteError](err)
-	return err == nil || isPartial && len(partial.Deleted)+len(partial.Refused) > 0
+	return err == nil || (isPartial && len(partial.Deleted)+len(partial.Refused) > 0)
 }
 
 // deleteBatchSize is how many keys go into one request: the limit of S3.

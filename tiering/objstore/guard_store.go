@@ -197,7 +197,7 @@ func (g *Guard) waitBeforeRetry(ctx context.Context, verb Verb, key string, i in
 	// Retry an upload's first "access denied": MinIO returns it when a put races with deleting the last object in the same
 	// folder.
 	denied := i == 1 && errors.Is(err, ErrAccess) && (verb == VerbPut || verb == VerbPart || verb == VerbComplete)
-	if !IsRetriable(err) && !denied || ctx.Err() != nil {
+	if (!IsRetriable(err) && !denied) || ctx.Err() != nil {
 		return err
 	}
 	if i >= g.cfg.Attempts {

@@ -38,7 +38,7 @@ func count(t *testing.T, reg *prometheus.Registry, name string, labels ...string
 			for i := 0; i < len(labels); i += 2 {
 				found := false
 				for _, l := range m.GetLabel() {
-					found = found || l.GetName() == labels[i] && l.GetValue() == labels[i+1]
+					found = found || (l.GetName() == labels[i] && l.GetValue() == labels[i+1])
 				}
 				if !found {
 					continue metric

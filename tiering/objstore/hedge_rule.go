@@ -48,7 +48,7 @@ func (r *hedgeRule) recordResponse(latency time.Duration, err error) {
 // tryHedge reports whether a GET that has waited this long should be duplicated now,
 // and if so spends the credit.
 func (r *hedgeRule) tryHedge(waited time.Duration) bool {
-	if waited < hedgeDelayMin || r.freeHedgeUsed && r.credit < getsPerHedge || r.answers == 0 {
+	if waited < hedgeDelayMin || (r.freeHedgeUsed && r.credit < getsPerHedge) || r.answers == 0 {
 		return false
 	}
 	sorted := slices.Sorted(slices.Values(r.latencies[:min(r.answers, latencySamples)]))

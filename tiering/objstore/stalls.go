@@ -34,7 +34,7 @@ type stalledRequest struct {
 // too long.
 func (a *attempt) hanging() (time.Duration, bool) {
 	idle := a.watchdog.idle()
-	return idle, idle >= hangTimeout || a.verb == VerbHead && idle >= headHangTimeout
+	return idle, idle >= hangTimeout || (a.verb == VerbHead && idle >= headHangTimeout)
 }
 
 func (s *stallTracker) begin(a *attempt) {

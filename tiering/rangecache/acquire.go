@@ -44,8 +44,8 @@ func (c *Cache) acquireFirst(ctx context.Context, keys []Key, src Source, holdsR
 	for attempt := 1; ; attempt++ {
 		r, err := c.acquireOnce(ctx, keys, src, holdsRanges)
 		again := errors.Is(err, errCachedFileDamaged) ||
-			errors.Is(err, ErrStorage) && attempt < openAttempts ||
-			errors.Is(err, errNoSpace) && !holdsRanges // the download had no waiter when it gave up
+			(errors.Is(err, ErrStorage) && attempt < openAttempts) ||
+			(errors.Is(err, errNoSpace) && !holdsRanges) // the download had no waiter when it gave up
 		if !again || ctx.Err() != nil {
 			return r, err
 		}

@@ -111,7 +111,7 @@ func (p *attachPlanner) describeSourceTopic(found *foundTopic) sourceTopic {
 	}
 	// The snapshot may know of a deletion before the manifests do, and knows its exact time.
 	snapshot := p.latestSnapshot()
-	if snapshot == nil || t.backup != nil && t.backup.Snapshot == snapshot || t.manifest != nil && t.manifest.CreatedMs > snapshot.CreatedMs {
+	if snapshot == nil || (t.backup != nil && t.backup.Snapshot == snapshot) || (t.manifest != nil && t.manifest.CreatedMs > snapshot.CreatedMs) {
 		return t
 	}
 	if d, deleted := snapshot.Deleted[backup.TopicID(t.ID)]; deleted {

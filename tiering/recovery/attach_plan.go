@@ -202,7 +202,7 @@ func (p *attachPlanner) warnOfUnlistedObjects() {
 
 func (p *attachPlanner) hasUnlistedObjects(part *scannedPartition) bool {
 	c := p.choice(part.tp)
-	if c.lost != nil || c.final != nil || c.present != nil && c.present.RemoteEnd > c.end() {
+	if c.lost != nil || c.final != nil || (c.present != nil && c.present.RemoteEnd > c.end()) {
 		return false
 	}
 	return c.objectsFollow

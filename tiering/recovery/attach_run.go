@@ -28,7 +28,7 @@ func (s *Service) runAttach(ctx context.Context, j *job) (*Plan, error) {
 		return nil, err
 	}
 	img := s.cfg.Metadata.Image()
-	if isFinishedBranch(img) || img.IsBranch() && !j.Writable {
+	if isFinishedBranch(img) || (img.IsBranch() && !j.Writable) {
 		p := newRepeatedBranchPlan(img, s.cfg.Metadata.Catalog().DeletedTopics(), j.Request, s.cfg.Broker, s.cfg.Store.Location())
 		return &p.plan, p.obstacleError()
 	}

@@ -169,7 +169,7 @@ func (p *planner) chooseTopics() {
 			p.addLoss(newFinding("topic-cannot-be-read"), "the topic with the id %s is lost: none of its objects can be read", t.ID)
 		case t.existing != nil:
 			names[t.Name] = t
-			chosen = t.existing.Hold == cluster.HoldOffline || t.ahead && (len(p.Names) == 0 || p.isRequested(t) || t.Name == cluster.SchemasTopic)
+			chosen = t.existing.Hold == cluster.HoldOffline || (t.ahead && (len(p.Names) == 0 || p.isRequested(t) || t.Name == cluster.SchemasTopic))
 		case !p.shouldRecover(t):
 		case holder == nil:
 			names[t.Name], chosen = t, true

@@ -35,7 +35,7 @@ func (r *Recovery) manifestAgeOf(part *partitionPlan) manifestAge {
 	}
 	continues := !r.checkpointIsNewer() && m.RemoteEnd > part.summary.RemoteEnd && len(part.segments) > 0
 	switch {
-	case part.topic.guessed || continues && m.LeaderEpoch >= epoch:
+	case part.topic.guessed || (continues && m.LeaderEpoch >= epoch):
 		return manifestNewer
 	case m.LeaderEpoch > epoch:
 		return manifestProbablyNewer

@@ -43,14 +43,14 @@ func (p *planner) findEarlierBackups() {
 		}
 		if p.inherits {
 			p.reportDamage(b)
-			reported = reported || b.Snapshot == nil && slices.ContainsFunc(b.Damaged, func(d backup.DamagedObject) bool { return d.Series == backup.SnapshotSeries })
+			reported = reported || (b.Snapshot == nil && slices.ContainsFunc(b.Damaged, func(d backup.DamagedObject) bool { return d.Series == backup.SnapshotSeries }))
 		}
 		if b.Snapshot != nil {
 			p.earlierBackups = append(p.earlierBackups, earlierBackup{b, p.settled})
 			p.settled, complete = p.settled.with(b.Snapshot.Settled), !b.Snapshot.PartlyRecovered
 		}
 	}
-	if p.inherits && !reported && (!complete || p.earlierBackups[0].Generation+1 < p.generation && p.otherClusterWroteAfter(p.earlierBackups[0].Snapshot)) {
+	if p.inherits && !reported && (!complete || (p.earlierBackups[0].Generation+1 < p.generation && p.otherClusterWroteAfter(p.earlierBackups[0].Snapshot))) {
 		p.addLoss(newFinding("snapshot-is-missing"), snapshotContentDescription+" are lost: the snapshot is missing from the store's backup/ folder")
 	}
 	if len(p.earlierBackups) > 0 {

@@ -388,7 +388,7 @@ func compareWithStore(
 // on a new disk would not do so by itself, but could become the leader of a partition with outdated metadata.
 func (g *Guard) notifyOtherBrokers(ctx context.Context) {
 	for _, b := range g.cfg.Metadata.Image().Brokers() {
-		if epoch, told := g.notified[b.ID]; b.Fenced || told && epoch == b.Epoch || b.ID == cluster.BrokerID(g.cfg.Broker.NodeID) {
+		if epoch, told := g.notified[b.ID]; b.Fenced || (told && epoch == b.Epoch) || b.ID == cluster.BrokerID(g.cfg.Broker.NodeID) {
 			continue
 		}
 		call, cancel := context.WithTimeout(ctx, startupStoreResponseTimeout)

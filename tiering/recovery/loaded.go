@@ -89,7 +89,7 @@ func (p *loadedPartition) readObjects(ctx context.Context, w manifest.Writer, kn
 		}
 		p.sizes.Delete(last.Key)
 	}
-	p.ahead = p.replacesCatalog || p.manifest != nil && (p.manifest.LogStart > p.summary.LogStart || p.manifestEnd() > p.summary.RemoteEnd)
+	p.ahead = p.replacesCatalog || (p.manifest != nil && (p.manifest.LogStart > p.summary.LogStart || p.manifestEnd() > p.summary.RemoteEnd))
 	for _, seg := range p.segments {
 		if p.ahead {
 			break

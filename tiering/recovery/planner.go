@@ -216,7 +216,7 @@ func (p *planner) planPartition(t *foundTopic, part *scannedPartition) PlanParti
 		// A deleted topic's catalog still has its objects.
 		out.Objects, out.Bytes = out.Objects+part.summary.LiveCount, out.Bytes+part.summary.LiveBytes
 	}
-	compacted := part.manifest != nil && part.manifest.Floor > 0 || strings.Contains(t.Configs[policyKey], "compact")
+	compacted := (part.manifest != nil && part.manifest.Floor > 0) || strings.Contains(t.Configs[policyKey], "compact")
 	out.ErasedMayRemain = compacted && (part.staying > 0 || len(part.lost) > 0)
 	return out
 }

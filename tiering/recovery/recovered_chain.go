@@ -56,7 +56,7 @@ func (p *loadedPartition) buildSegmentChain() recoveredChain {
 		return superseded || p.sizes.Of(s.Key) != s.Object.ObjectBytes
 	})
 	l := recoveredChain{segmentChain: buildSegmentChain(p.summary, start, nil, usable)}
-	if p.manifestDamaged || p.manifest == nil && p.summary.LiveCount == 0 && p.unusableEnd > 0 {
+	if p.manifestDamaged || (p.manifest == nil && p.summary.LiveCount == 0 && p.unusableEnd > 0) {
 		promised = max(promised, p.unusableEnd)
 	} else {
 		l.endAtUnfinishedUpload(max(promised, p.unusableEnd))

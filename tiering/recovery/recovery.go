@@ -180,7 +180,7 @@ func (r *Recovery) Run(
 	case len(outrun) > 0 && o.Rescan:
 		return false, fmt.Errorf("%w: %s has later records or log start offsets that do not continue the local logs. To give up the local records and follow the store, move these folders out of log.dirs and start again: %s",
 			ErrIncomplete, store.Location(), strings.Join(outrun, " "))
-	case len(lost) > 0 && r.behind || p.losesCompactedRecords():
+	case (len(lost) > 0 && r.behind) || p.losesCompactedRecords():
 		return false, fmt.Errorf("%w: neither the logs nor %s have %s. Restore the objects or a newer metadata.log.dir and start again",
 			ErrIncomplete, store.Location(), joinFirstFewRanges(lost))
 	}
@@ -233,7 +233,7 @@ func (r *Recovery) hasTieredOffsetGaps() bool {
 	for tp, f := range r.survey.Folders {
 		t, _, exists := img.Partition(tp)
 		sum, known := r.cfg.Metadata.Catalog().Summary(tp)
-		if !exists || !known && !t.Tiered || sum.Importing() {
+		if !exists || (!known && !t.Tiered) || sum.Importing() {
 			continue
 		}
 		covered := max(sum.RemoteEnd, sum.LogStart)

@@ -72,7 +72,7 @@ func (r *Recovery) planRemoteSegmentRestore(ctx context.Context, store objstore.
 	}
 	ours := found && owner.ClusterID == r.cfg.Metadata.Image().ClusterID()
 	for _, part := range p.partitions {
-		if part.summary.LiveCount > 0 && part.summary.Location != owner.LocationID || !ours && len(part.lost) > 0 {
+		if (part.summary.LiveCount > 0 && part.summary.Location != owner.LocationID) || (!ours && len(part.lost) > 0) {
 			return fmt.Errorf("remote.store.url is %s, which is empty or is not the store that this broker used", store.Location())
 		}
 	}
@@ -181,7 +181,7 @@ func (r *Recovery) scanPartition(ctx context.Context, w manifest.Writer, part *p
 	if part.manifest == nil || part.manifest.LogStart <= part.start {
 		return nil
 	}
-	if part.storeContinuesLog() || r.rescan && len(usable) == len(found) && r.mayApplyManifestLogStart(part) {
+	if part.storeContinuesLog() || (r.rescan && len(usable) == len(found) && r.mayApplyManifestLogStart(part)) {
 		part.useManifestLogStart(usable)
 	}
 	return nil
@@ -244,7 +244,7 @@ func (r *Recovery) agreesWithLog(
 		return true, nil // if the object is missing, reads report its key until it is restored
 	}
 	after, _ := slices.BinarySearch(bases, c.Base+1)
-	if storedBytes != c.Object.ObjectBytes || after < len(bases) && !slices.Contains(bases[after:], c.End) {
+	if storedBytes != c.Object.ObjectBytes || (after < len(bases) && !slices.Contains(bases[after:], c.End)) {
 		return false, nil
 	}
 	if after == 0 || bases[after-1] != c.Base || c.Object.Rewritten || c.Object.Imported {

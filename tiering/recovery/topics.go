@@ -78,7 +78,7 @@ func (r *Recovery) addTopicsFromLogFolders(p *repairPlan) {
 		if t == nil || t.ID.TopicID != tp.Topic {
 			// Skip the folders of deleted topics. Only a newer checkpoint or a newer topic with the same name proves
 			// a deletion. The metadata index alone does not, because failed startups raise it too.
-			if taken[tp.Topic] || f.Index <= r.saved.Index || t != nil && f.Index <= listedAt {
+			if taken[tp.Topic] || f.Index <= r.saved.Index || (t != nil && f.Index <= listedAt) {
 				continue
 			}
 			t = r.topicWithFallbackConfigs(f.Topic, tp.Topic)

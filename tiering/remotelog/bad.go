@@ -139,7 +139,7 @@ func (b *badObjects) clearAfterGoodRead(id cluster.SegmentID, key string, from, 
 		f.recheck = true
 	}
 	o, ok := b.objects[id]
-	if at := o.damagePosition(); !ok || at >= 0 && (at < from || at >= to) {
+	if at := o.damagePosition(); !ok || (at >= 0 && (at < from || at >= to)) {
 		return false
 	}
 	delete(b.objects, id)
@@ -214,7 +214,7 @@ func (l *Log) recordGoodRead(seg catalog.Segment, from, to int64) {
 func (l *Log) BadObjects() []BadObject {
 	all := slices.DeleteFunc(l.bad.all(), func(o BadObject) bool {
 		seg, ok, err := l.cfg.Catalog.Find(o.Partition, o.Segment.ID)
-		gone := err == nil && (!ok || seg.State != catalog.Live) || objstore.IsRetriable(o.Err) && time.Since(o.retryAt) > transientFailureTTL
+		gone := (err == nil && (!ok || seg.State != catalog.Live)) || (objstore.IsRetriable(o.Err) && time.Since(o.retryAt) > transientFailureTTL)
 		if gone {
 			l.bad.forget(o.Segment.ID)
 		}

@@ -115,7 +115,7 @@ func (l *Log) badObjectOf(f Finding) (BadObject, bool) {
 	}
 	seg, ok, err := l.cfg.Catalog.Find(f.Partition, f.Segment)
 	o.Segment, o.onlyCompacted = seg, l.onlyCompacted(f.Partition.Topic)
-	return o, err != nil || ok && seg.State == catalog.Live
+	return o, err != nil || (ok && seg.State == catalog.Live)
 }
 
 // liveFindings returns the findings whose objects are still in use, and forgets the others.

@@ -183,7 +183,7 @@ func (r *objectRead) slice(start, to int64, rd partition.RemoteRead) (partition.
 		return partition.RemoteSlice{}, err
 	}
 	empty := partition.RemoteSlice{NextOffset: rd.Offset}
-	if first.next > rd.Bound || first.bytes > int64(rd.MaxBytes) && !rd.MinOneBatch {
+	if first.next > rd.Bound || (first.bytes > int64(rd.MaxBytes) && !rd.MinOneBatch) {
 		return empty, nil
 	}
 	if err := r.loadMoreChunks(first.position, first.end()); err != nil {
@@ -196,7 +196,7 @@ func (r *objectRead) slice(start, to int64, rd partition.RemoteRead) (partition.
 		if errors.Is(err, io.EOF) && r.seg.End <= rd.Bound {
 			next = r.seg.End
 		}
-		if err != nil || b.end() > limit || b.next > rd.Bound || rd.SkipEmptied && b.emptied {
+		if err != nil || b.end() > limit || b.next > rd.Bound || (rd.SkipEmptied && b.emptied) {
 			break
 		}
 		end, next = b.end(), b.next

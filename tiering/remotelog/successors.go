@@ -76,7 +76,7 @@ func (l *Log) successor(tp cluster.TopicPartition, seg catalog.Segment, rd parti
 	if err != nil || !ok || next.Base != seg.End {
 		return catalog.Segment{}, false
 	}
-	if rd.LocalFrom > 0 && next.Base >= rd.LocalFrom || l.checkReadable(next) != nil {
+	if (rd.LocalFrom > 0 && next.Base >= rd.LocalFrom) || l.checkReadable(next) != nil {
 		return catalog.Segment{}, false
 	}
 	l.cached.recordUse(tp, next.ID)

@@ -88,7 +88,7 @@ func (r *Repairer) exchangeBadObjectLists(starting bool) {
 	peer.AskAll(slices.All(r.cfg.Image().Brokers()), func(_ int, b *image.Broker) {
 		news := r.findingsForBrokerReplicas(b.ID, r.last)
 		told, _ := r.acknowledged.LoadOrStore(b.ID, []remotelog.Finding(nil))
-		if b.ID == r.cfg.Self || slices.Equal(news, told.([]remotelog.Finding)) && (!starting || b.Fenced) {
+		if b.ID == r.cfg.Self || (slices.Equal(news, told.([]remotelog.Finding)) && (!starting || b.Fenced)) {
 			return
 		}
 		ctx, cancel := context.WithTimeout(r.ctx, exchangeTimeout)

@@ -272,7 +272,7 @@ func (in *Index) Epochs() []leaderepoch.Entry { return in.epochs }
 // at the end of the batches.
 func (in *Index) VerifyChunks(position int64, b []byte) error {
 	c, end := in.footer.ChunkBytes, position+int64(len(b))
-	if position < 0 || position%c != 0 || end%c != 0 && end != in.footer.SegmentBytes || end > in.footer.SegmentBytes {
+	if position < 0 || position%c != 0 || (end%c != 0 && end != in.footer.SegmentBytes) || end > in.footer.SegmentBytes {
 		return fmt.Errorf("verify chunks: [%d, %d) of %d bytes is not made of whole chunks of %d", position, end, in.footer.SegmentBytes, c)
 	}
 	for pos := position; pos < end; pos += c {

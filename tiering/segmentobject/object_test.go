@@ -259,7 +259,7 @@ func TestFindEveryTimestamp(t *testing.T) {
 		}
 		// Just at each batch's own greatest, where the index may have its entries.
 		for i, b := range s.batches {
-			if from > s.base || i > 0 && b.MaxTimestamp() <= s.batches[i-1].MaxTimestamp() {
+			if from > s.base || (i > 0 && b.MaxTimestamp() <= s.batches[i-1].MaxTimestamp()) {
 				continue
 			}
 			want := 0

@@ -130,7 +130,7 @@ func (s *scanner) finishBatch() error {
 		return corruptError(s.key, s.start, "%w: %d records, last offset delta %d", recordbatch.ErrBadCount, b.RecordCount(), b.LastOffsetDelta())
 	}
 	base, next := b.BaseOffset(), b.NextOffset()
-	if base < s.next || base != s.next && !s.sparse {
+	if base < s.next || (base != s.next && !s.sparse) {
 		return corruptError(s.key, s.start, "the batch starts at offset %d, expected %d", base, s.next)
 	}
 	if next > s.end {

@@ -77,7 +77,7 @@ func (w *windowed) watch(d time.Duration) {
 			stored[key] = true
 		}
 		for key, at := range w.needed {
-			if age := time.Since(at); stored[key] && age > window+slack || !stored[key] && age <= window {
+			if age := time.Since(at); (stored[key] && age > window+slack) || (!stored[key] && age <= window) {
 				w.t.Fatalf("%s: stored is %v, %v after it was last needed", key, stored[key], age)
 			}
 		}

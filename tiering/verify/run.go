@@ -107,7 +107,7 @@ func (ve *verification) checkListing(
 			sizes = map[string]int64{}
 		}
 		switch _, isBackup := backup.ParseKey(ve.layout, info.Key); {
-		case isBackup || named && kind != manifest.SegmentObject:
+		case isBackup || (named && kind != manifest.SegmentObject):
 			sizes[info.Key], bytes = info.Bytes, info.Bytes
 		case !named:
 			ve.recordUnknownObject(ctx, info.Key)

@@ -161,7 +161,7 @@ func (f *Forwarder) markGroupReadyLocked(l *batchGroup) {
 // sendToLeadersLocked sends each leader its part of a write.
 func (f *Forwarder) sendToLeadersLocked(p *PendingWrite) {
 	// Drop an abandoned or expired write: if this process was paused, the client may have retried on another broker.
-	dropped := f.ctx.Err() != nil || p.stream.ctx.Err() != nil && p.write.Acks != 0 || !time.Now().Before(p.deadline)
+	dropped := f.ctx.Err() != nil || (p.stream.ctx.Err() != nil && p.write.Acks != 0) || !time.Now().Before(p.deadline)
 	img, byLeader := f.cfg.Image(), map[cluster.BrokerID][]*pendingBatch{}
 	for i := range p.items {
 		switch it, leader := &p.items[i], leaderFor(img, p.items[i].TP, f.cfg.Self); {

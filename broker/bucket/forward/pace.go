@@ -144,7 +144,7 @@ func (r *routeChooser) nextRoute(now time.Time, recordAge time.Duration) route {
 	case r.backlog <= backlogMax && float64(m.largeBytes/m.requests*r.stored.requests) >= tunedBytesPerSecond*r.stored.lasted.Seconds():
 		// Use the store: with requests this large, the producer gets enough throughput despite the store's latency.
 	case r.route == routeStore:
-		suspect := m.fullBatches > m.window && m.rate() > growthToTryAgain*r.quietRate || r.backlog > max(backlogMin, 2*r.triedBacklog)
+		suspect := (m.fullBatches > m.window && m.rate() > growthToTryAgain*r.quietRate) || r.backlog > max(backlogMin, 2*r.triedBacklog)
 		if m.mostlyAtInFlightLimit() && (suspect || !now.Before(r.nextTrial)) {
 			return routeDirectTrial
 		}

@@ -189,7 +189,7 @@ func (b *pendingBatch) setResultLocked(r Result) {
 	b.finished = true
 	b.Records = nil
 	delete(f.sent, b.produceNumber)
-	p.stream.lost = p.stream.lost || p.write.Acks == 0 && r.failed()
+	p.stream.lost = p.stream.lost || (p.write.Acks == 0 && r.failed())
 	if p.left--; p.left == 0 {
 		p.timer.Stop()
 		p.stream.pace.recordResponses(time.Now(), p.requests)

@@ -20,7 +20,7 @@ const (
 // IsLargeBatch reports whether a batch's size suggests that its producer has raised batch.size above the default. The thresholds
 // leave a margin, because a single large record or a compressed batch can exceed batch.size.
 func IsLargeBatch(bytes, records int) bool {
-	return records > 1 && bytes > defaultBatchBytes*3/2 || bytes >= 16*defaultBatchBytes
+	return (records > 1 && bytes > defaultBatchBytes*3/2) || bytes >= 16*defaultBatchBytes
 }
 
 // Forecast predicts whether a producer's writes would bypass the object store if its topics were switched to write.path=bucket.
@@ -45,7 +45,7 @@ func (f *Forecast) RecordAndPredictBypass(now time.Time, tp cluster.TopicPartiti
 		if idempotent {
 			inFlight *= idempotentWindow
 		}
-		capped := f.Java || f.largest > defaultBatchBytes*7/8 && f.largest <= defaultBatchBytes
+		capped := f.Java || (f.largest > defaultBatchBytes*7/8 && f.largest <= defaultBatchBytes)
 		f.heldBack = capped && !f.large && float64(f.bytes)/lasted.Seconds() > float64(inFlight)/storeLatency.Seconds()
 		f.began = now
 		f.bytes = 0

@@ -92,7 +92,7 @@ func (g *Group) Protocol() string { return g.protocol }
 // Idle reports whether the group can be evicted from memory because Load would restore its whole state. Evicting a group that
 // has no record deletes it.
 func (g *Group) Idle() bool {
-	return g.state == group.Dead || g.state == group.Empty && len(g.pending) == 0
+	return g.state == group.Dead || (g.state == group.Empty && len(g.pending) == 0)
 }
 
 // WaitingRequests returns the tokens of the joins and syncs that have no response yet.

@@ -114,6 +114,6 @@ func checkPhase(t *testing.T, g *Group) {
 		require.Equal(t, i, s.heapIndex)
 		require.False(t, g.sessions.Less(i, 0), "C5: the first to end is on top")
 		m := g.byID[s.id]
-		require.True(t, g.pending[s.id] == s || m != nil && m.session == s, "C5: a session of nobody")
+		require.True(t, g.pending[s.id] == s || (m != nil && m.session == s), "C5: a session of nobody")
 	}
 }

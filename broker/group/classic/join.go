@@ -47,7 +47,7 @@ func (g *Group) hasRoom(memberID string) bool {
 	m := g.byID[memberID]
 	switch g.state {
 	case group.PreparingRebalance:
-		return m != nil && m.join.waits || g.joining < g.cfg.MaxSize
+		return (m != nil && m.join.waits) || g.joining < g.cfg.MaxSize
 	case group.CompletingRebalance, group.Stable:
 		return m != nil || len(g.members) < g.cfg.MaxSize
 	default:

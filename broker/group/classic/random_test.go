@@ -235,7 +235,7 @@ func (s *storm) happened(fx group.Effects) {
 	}
 	require.GreaterOrEqual(s.t, s.g.Generation(), s.last, "generations do not go back")
 	s.last = s.g.Generation()
-	if s.g.State() == group.Stable || s.g.State() == group.Empty && s.g.recorded {
+	if s.g.State() == group.Stable || (s.g.State() == group.Empty && s.g.recorded) {
 		s.stable++
 		cfg := s.cfg
 		cfg.MaxSize = 100

@@ -147,7 +147,7 @@ func (g *Group) clearPendingSyncs() {
 // onSyncTimeout drops the members that have not synced.
 func (g *Group) onSyncTimeout(ev *eventEffects) {
 	g.syncDeadline = time.Time{}
-	if g.unsynced == 0 || g.state != group.CompletingRebalance && g.state != group.Stable {
+	if g.unsynced == 0 || (g.state != group.CompletingRebalance && g.state != group.Stable) {
 		return
 	}
 	for _, m := range slices.Clone(g.members) {
@@ -169,7 +169,7 @@ func (g *Group) answerSyncAndRenewSession(ev *eventEffects, m *member, r group.R
 // updateSubscribedTopics records the members' subscriptions, if they can be decoded.
 func (g *Group) updateSubscribedTopics() {
 	g.topics, g.topicsKnown = nil, false
-	if g.protocolType != group.ConsumerProtocol || g.protocol == "" && len(g.members) > 0 {
+	if g.protocolType != group.ConsumerProtocol || (g.protocol == "" && len(g.members) > 0) {
 		return
 	}
 	topics := map[string]struct{}{}

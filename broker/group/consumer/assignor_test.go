@@ -116,7 +116,7 @@ func (p *party) uneven(targets []assignment) string {
 	for via := range n {
 		for i := range n {
 			for j := range n {
-				reach[i][j] = reach[i][j] || reach[i][via] && reach[via][j]
+				reach[i][j] = reach[i][j] || (reach[i][via] && reach[via][j])
 			}
 		}
 	}

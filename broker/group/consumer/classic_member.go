@@ -45,7 +45,7 @@ func (g *groupUpdate) join(id string, req group.JoinRequest) (group.JoinResponse
 	// Reject a removed member that still reports owned partitions, since other members may own them by now. The error makes it
 	// revoke all partitions and rejoin.
 	known := g.Members[m.ID] == m
-	if !known && len(said.owned) > 0 || m.MustRejoin(said.owned) {
+	if (!known && len(said.owned) > 0) || m.MustRejoin(said.owned) {
 		return group.JoinResponse{}, fmt.Errorf("%w: %q, and it is to have nothing", group.ErrUnknownMember, id)
 	}
 	about := m.memberValue
@@ -214,7 +214,7 @@ func (g *Group) HeartbeatClassic(now time.Time, env Env, req group.HeartbeatRequ
 		// whose heartbeat would do so.
 		e.bumpEpoch(false)
 		e.updateTargetAssignment()
-		if m.Epoch < g.Target.Epoch || m.State == roster.UnrevokedPartitions || m.State == roster.UnreleasedPartitions && !e.awaitsUnreleasedPartitions(m) {
+		if m.Epoch < g.Target.Epoch || m.State == roster.UnrevokedPartitions || (m.State == roster.UnreleasedPartitions && !e.awaitsUnreleasedPartitions(m)) {
 			e.startRejoinTimer(m)
 			err = group.ErrRebalanceInProgress
 		}

@@ -133,7 +133,7 @@ func sortedUniqueNames(names []string) []string {
 }
 
 func (v memberValue) equal(w memberValue) bool {
-	same := func(a, b *string) bool { return a == b || a != nil && b != nil && *a == *b }
+	same := func(a, b *string) bool { return a == b || (a != nil && b != nil && *a == *b) }
 	sameIdentity := same(v.instance, w.instance) && v.clientID == w.clientID
 	sameLocation := same(v.rack, w.rack) && v.clientHost == w.clientHost
 	sameSettings := same(v.assignor, w.assignor) && v.rebalanceTimeout == w.rebalanceTimeout
@@ -198,7 +198,7 @@ func (g *groupUpdate) updateMember(m *member, metadata memberValue) (_ *member, 
 	newNames, newRegex := !slices.Equal(old.topics, metadata.topics), stringOrEmpty(old.regex) != stringOrEmpty(metadata.regex)
 	_, matched := g.regexes[stringOrEmpty(metadata.regex)]
 	g.dropRegex(stringOrEmpty(old.regex))
-	g.bumpEpoch(changed || newNames || newRegex && (matched || stringOrEmpty(metadata.regex) == ""))
+	g.bumpEpoch(changed || newNames || (newRegex && (matched || stringOrEmpty(metadata.regex) == "")))
 	if first && g.Epoch == roster.FirstEpoch {
 		// Write the group's metadata record, because the coordinator looks up stored groups by it.
 		g.putRecord(recordGroupMetadata, "", groupValue{Epoch: g.Epoch, Hash: g.Hash})

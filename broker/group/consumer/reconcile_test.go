@@ -221,7 +221,7 @@ func (s *scene) check() {
 	owners := map[topicPartition]string{}
 	for _, id := range sortedKeys(s.clients) {
 		c := s.clients[id]
-		if m := s.group.Members[id]; m == nil || c.epoch == 0 && !c.classic {
+		if m := s.group.Members[id]; m == nil || (c.epoch == 0 && !c.classic) {
 			continue
 		}
 		for topic, list := range c.has() {

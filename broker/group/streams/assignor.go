@@ -179,7 +179,7 @@ func (m *memberPlan) addActiveTask(t Task) {
 // spreadActiveTasks divides a subtopology's active tasks among the members, so that their counts differ by at most one.
 func (p *assignmentPlan) spreadActiveTasks(w subtopologyTasks) {
 	share, extras := int(w.tasks)/len(p.members), int(w.tasks)%len(p.members)
-	room := func(n int) bool { return n < share || n == share && extras > 0 }
+	room := func(n int) bool { return n < share || (n == share && extras > 0) }
 	fits := func(s *memberPlan) bool { return room(s.has[w.subtopology]) }
 	// A member with too many tasks gives up those for which another member has local state.
 	var open, wanted []Task

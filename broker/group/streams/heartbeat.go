@@ -112,7 +112,7 @@ func (g *groupUpdate) heartbeat(req Request) (Response, error) {
 
 	resp := Response{MemberEpoch: m.Epoch, Config: g.Config, Statuses: g.statuses(m), Missing: g.layout.missing}
 	// Also resend the assignment if the member's reported tasks differ from it, since the member may have missed a response.
-	if req.MemberEpoch == group.JoinEpoch || !had.Equal(m.Assigned) || owned != nil && !owned.Equal(m.Assigned.Assignment()) {
+	if req.MemberEpoch == group.JoinEpoch || !had.Equal(m.Assigned) || (owned != nil && !owned.Equal(m.Assigned.Assignment())) {
 		resp.Assignment = new(g.names.partitionsToTasks(m.Assigned.Assignment()))
 	}
 	g.updateEndpoints()

@@ -114,7 +114,7 @@ func TestCreatingTheMissingTopicsMakesAnyTopologyReady(t *testing.T) {
 			require.Equal(t, l.tasks[s.ID], topics[s.Changelogs[0].Name], seed)
 			for _, name := range s.Inputs() {
 				require.Positive(t, topics[name], seed)
-				require.True(t, topics[name] == l.tasks[s.ID] || topics[name] < l.tasks[s.ID] && s.Copartitions == nil, seed)
+				require.True(t, topics[name] == l.tasks[s.ID] || (topics[name] < l.tasks[s.ID] && s.Copartitions == nil), seed)
 			}
 		}
 	}

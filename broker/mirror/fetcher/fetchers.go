@@ -52,7 +52,7 @@ func New(cfg Config) *Fetchers {
 	f.wg.Go(func() {
 		changed := make(chan struct{}, 1)
 		defer cfg.Metadata.Subscribe(func(img *image.Image, d *image.Delta) {
-			if d.MirrorsChanged() || len(d.Topics) > 0 && len(img.Mirrors()) > 0 {
+			if d.MirrorsChanged() || (len(d.Topics) > 0 && len(img.Mirrors()) > 0) {
 				chans.Signal(changed)
 			}
 		})()
@@ -97,7 +97,7 @@ func (f *Fetchers) assign(ctx context.Context, img *image.Image) {
 // forEachLed visits this broker's partitions of one mirror, or of all if name is empty.
 func (f *Fetchers) forEachLed(img *image.Image, name string, visit func(*image.Topic, cluster.TopicPartition)) {
 	for t := range img.Topics() {
-		if !t.IsMirror() || name != "" && t.Mirror() != name {
+		if !t.IsMirror() || (name != "" && t.Mirror() != name) {
 			continue
 		}
 		for i, p := range t.Partitions {

@@ -30,7 +30,7 @@ const (
 func (c *copier) checkMarkers(l *fetchLoop, a answer) error {
 	for _, txn := range c.log.OpenTxns() {
 		isProducer := func(id cluster.ProducerID) bool { return id|producerstate.MirroredBit == txn.ProducerID }
-		doubtful := a.ShowsLostMarker(isProducer, txn.ProducerEpoch) || a.MayLackMarker(isProducer) && !c.markerIsKept(txn)
+		doubtful := a.ShowsLostMarker(isProducer, txn.ProducerEpoch) || (a.MayLackMarker(isProducer) && !c.markerIsKept(txn))
 		if txn.Last < c.log.LogStartOffset() || !doubtful {
 			continue
 		}

@@ -114,7 +114,7 @@ func (c *guardedConn) readSize() ([]byte, error) {
 		return nil, errors.New("the source sent a response without a request")
 	}
 	size, key := binary.BigEndian.Uint32(prefix), kmsg.Key(c.awaited[0].Key())
-	if size > MaxResponseBytes || size > maxHandshakeBytes && responseShapes[key] == nil {
+	if size > MaxResponseBytes || (size > maxHandshakeBytes && responseShapes[key] == nil) {
 		return nil, fmt.Errorf("%w: %d bytes for %s", ErrResponseTooLarge, size, key.Name())
 	}
 	c.next = c.awaited[0]

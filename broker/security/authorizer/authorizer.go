@@ -91,7 +91,7 @@ func (r Rights) Has(op access.Operation, resource access.ResourceType, name stri
 
 // HasOnAnyResource reports whether the caller holds a right on at least one resource of a type.
 func (r Rights) HasOnAnyResource(op access.Operation, resource access.ResourceType) bool {
-	return r.Authorizer == nil || r.Authorizer.loaded.Load() && r.Authorizer.rules().AllowsSome(r.newAccessCheck(op, resource, ""))
+	return r.Authorizer == nil || (r.Authorizer.loaded.Load() && r.Authorizer.rules().AllowsSome(r.newAccessCheck(op, resource, "")))
 }
 
 // MayList reports whether a resource may appear in a listing returned to the caller. It records no denial.
@@ -101,7 +101,7 @@ func (r Rights) MayList(op access.Operation, resource access.ResourceType, name 
 
 // MayListAll reports whether a list may include every resource of a type.
 func (r Rights) MayListAll(op access.Operation, resource access.ResourceType) bool {
-	return r.Authorizer == nil || r.Authorizer.ReportOnly() || r.Ready() && r.Authorizer.rules().AllowsAll(r.newAccessCheck(op, resource, ""))
+	return r.Authorizer == nil || r.Authorizer.ReportOnly() || (r.Ready() && r.Authorizer.rules().AllowsAll(r.newAccessCheck(op, resource, "")))
 }
 
 // May reports whether a request may perform an operation on a resource. A denial is audited and counted, but in report-only

@@ -150,7 +150,7 @@ func (r *Rules) AllowsSome(q Question) bool {
 		return true
 	}
 	for a := range r.tables.ACLs.All() {
-		if a.Resource != q.Resource || a.Permission != access.Allow || a.Principal != q.Principal && a.Principal != anyUser {
+		if a.Resource != q.Resource || a.Permission != access.Allow || (a.Principal != q.Principal && a.Principal != anyUser) {
 			continue
 		}
 		q.Name = a.Name
@@ -185,7 +185,7 @@ func (r *Rules) AllowsAll(q Question) bool {
 
 // matchesOperationAndHost compares an ACL's operation and host with the question's.
 func matchesOperationAndHost(a access.ACL, q Question) bool {
-	operation := a.Operation == q.Operation || a.Operation == access.All || a.Permission == access.Allow && Implies(a.Operation, q.Operation)
+	operation := a.Operation == q.Operation || a.Operation == access.All || (a.Permission == access.Allow && Implies(a.Operation, q.Operation))
 	return operation && matchesHost(a.Host, q.Host)
 }
 
@@ -208,7 +208,7 @@ func matchesHost(pattern string, host netip.Addr) bool {
 	host = host.Unmap().WithZone("")
 	if strings.Contains(pattern, "/") {
 		network, err := netip.ParsePrefix(pattern)
-		return err == nil && (network.Contains(host) || network.Addr().Is4In6() && host.Is4() && network.Contains(netip.AddrFrom16(host.As16())))
+		return err == nil && (network.Contains(host) || (network.Addr().Is4In6() && host.Is4() && network.Contains(netip.AddrFrom16(host.As16()))))
 	}
 	address, err := netip.ParseAddr(pattern)
 	return err == nil && address.Unmap().WithZone("") == host

@@ -121,7 +121,7 @@ func parse(given map[string]string, iam *config.MirrorIAM) (s Config, err error)
 	}
 	s.TLS = strings.HasSuffix(protocol, "SSL")
 	// Load the TLS settings even if security.protocol is unset, because an HTTPS admin listener may need them.
-	if s.TLS || values["security.protocol"] == "" && len(values) > 0 {
+	if s.TLS || (values["security.protocol"] == "" && len(values) > 0) {
 		if s.Stores, err = OpenKeyStore(values); err != nil {
 			return s, err
 		}
@@ -139,7 +139,7 @@ func ToJavaKeyNames(given map[string]string) (map[string]string, error) {
 	values := maps.Clone(given)
 	for _, key := range slices.Sorted(maps.Keys(given)) {
 		java, value := cmp.Or(librdkafkaNames[key], librdkafkaFiles[key]), given[key]
-		if java == "" || value == "" || key == "ssl.ca.location" && value == "probe" { // librdkafka's "probe" means the system's CAs
+		if java == "" || value == "" || (key == "ssl.ca.location" && value == "probe") { // librdkafka's "probe" means the system's CAs
 			continue
 		}
 		if librdkafkaFiles[key] != "" && strings.HasSuffix(strings.ToUpper(cmp.Or(given["security.protocol"], config.SSL)), "SSL") {

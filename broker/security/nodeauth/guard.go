@@ -29,7 +29,7 @@ func (a *Auth) ShareListener(mesh *peer.Mesh, name string, l net.Listener) net.L
 
 func (a *Auth) acceptsNodes(listener string) bool {
 	b := a.cfg.Broker
-	return b.IsNodeListener(listener) || b.CanFormCluster() && b.Nodes.Transition != config.TransitionNone && a.acceptsNodesInTransition(listener)
+	return b.IsNodeListener(listener) || (b.CanFormCluster() && b.Nodes.Transition != config.TransitionNone && a.acceptsNodesInTransition(listener))
 }
 
 // acceptsNodesInTransition reports whether a client listener accepts connections from other nodes during
@@ -71,7 +71,7 @@ func (a *Auth) guard(listener string) peer.Guard {
 	if b.Authenticates(listener) {
 		own := a.ownPrincipal(listener)
 		g.Admits = func(ctx context.Context, principal string) bool {
-			return slices.Contains(b.Nodes.Principals, principal) || principal != peer.Anonymous && principal == own(ctx)
+			return slices.Contains(b.Nodes.Principals, principal) || (principal != peer.Anonymous && principal == own(ctx))
 		}
 	}
 	return g

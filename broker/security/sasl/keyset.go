@@ -52,7 +52,7 @@ func (k *keySet) keysFor(ctx context.Context, id string) jwk.Set {
 	k.mu.Lock()
 	keys := k.keys
 	_, known := keys.LookupKeyID(id)
-	known = known || id == "" && keys.Len() > 0
+	known = known || (id == "" && keys.Len() > 0)
 	if !known && k.reading == nil && k.limiter.Allow() {
 		k.reading = make(chan struct{})
 		k.wake <- struct{}{} // never blocks: refreshLoop empties wake whenever it clears reading

@@ -38,7 +38,7 @@ func loginModule(file, listener, name string, m config.SASLMechanism) (jaas.Modu
 	found := jaas.Module{Class: loginModuleByMechanism[name], Options: map[string]string{}}
 	for _, each := range slices.Backward(modules) { // the first value of an option wins
 		switch {
-		case each.Class == found.Class || m.JAAS != "" && isKafkaLoginModule(each.Class):
+		case each.Class == found.Class || (m.JAAS != "" && isKafkaLoginModule(each.Class)):
 			maps.Copy(found.Options, each.Options)
 		case !isKafkaLoginModule(each.Class):
 			return jaas.Module{}, fmt.Errorf("%s: the login module %s cannot run here, and Kerberos is not supported: use %s", source, each.Class, found.Class)

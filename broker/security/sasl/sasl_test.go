@@ -315,7 +315,7 @@ func FuzzTokens(f *testing.F) {
 		func(t *testing.T, header, claims string) { // the provider signs anything
 			id, err := checkBearer(t.Context(), cfg, keys, bearer(header, claims))
 			require.Equal(t, id.proven, err == nil)
-			require.True(t, !id.proven || id.user != "" && id.expires.After(time.Now()))
+			require.True(t, !id.proven || (id.user != "" && id.expires.After(time.Now())))
 		},
 		func(t *testing.T, answer, _ string) {
 			next, err := updatedSigningKeys(keys.keysFor(t.Context(), "a"), []byte(answer))

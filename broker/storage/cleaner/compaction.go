@@ -117,7 +117,7 @@ func MeasureBacklog(s CompactionState, l CompactionLimits) CompactionBacklog {
 		d.CleanBytes += seg.Bytes
 		if seg.Known {
 			d.DeadBytes += int64(float64(seg.Bytes) * seg.Counts.DeadShare())
-			expired = expired || seg.deleteHorizonPassed(s.Now) && seg.removableShare() > l.rewriteThreshold()
+			expired = expired || (seg.deleteHorizonPassed(s.Now) && seg.removableShare() > l.rewriteThreshold())
 		}
 	}
 	if all := d.DirtyBytes + d.CleanBytes; all > 0 {
@@ -167,7 +167,7 @@ func (s CompactionState) cleanableEnd(l CompactionLimits) cluster.Offset {
 	}
 	for _, seg := range s.Segments {
 		young := l.MinLag > 0 && (l.MinLag == forever || seg.MaxTimestamp > s.Now.Add(-l.MinLag).UnixMilli())
-		if !seg.Sealed || seg.Next > s.Decided || young && seg.Next > s.Indexed {
+		if !seg.Sealed || seg.Next > s.Decided || (young && seg.Next > s.Indexed) {
 			break
 		}
 		bound = seg.Next
@@ -178,7 +178,7 @@ func (s CompactionState) cleanableEnd(l CompactionLimits) cluster.Offset {
 // mayHoldDeadRecords reports whether the segment may hold records that compaction can remove. Even a segment that is already
 // in the key index can hold them, if a pass was interrupted before rewriting it.
 func (c CompactionSegment) mayHoldDeadRecords(indexedEnd cluster.Offset) bool {
-	return c.Next > indexedEnd || c.Known && c.Counts.DeadRecords > 0
+	return c.Next > indexedEnd || (c.Known && c.Counts.DeadRecords > 0)
 }
 
 // deleteHorizonPassed reports whether tombstones or markers have expired since the segment
@@ -347,7 +347,7 @@ func segmentsToRewrite(s CompactionState, l CompactionLimits, segments []Compact
 		}
 	}
 	for i := range max(forcedBelow, 0) {
-		needed[i] = needed[i] || segments[i].Known && segments[i].Counts.DeadRecords > 0 && segments[i].Counts.CleanedThrough < segments[forcedBelow].Next
+		needed[i] = needed[i] || (segments[i].Known && segments[i].Counts.DeadRecords > 0 && segments[i].Counts.CleanedThrough < segments[forcedBelow].Next)
 	}
 	return needed
 }

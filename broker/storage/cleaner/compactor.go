@@ -147,13 +147,13 @@ func (c *Compactor) beginPass(ctx context.Context, src Source, limits Compaction
 		start, end = l.Segments()[0].Base, l.EndOffset()
 		if at.Offset > l.StartOffset() && at.Offset <= end {
 			epoch, known := l.EpochAt(at.Offset - 1)
-			fits = at.LeaderEpoch == cluster.NoLeaderEpoch || known && epoch == at.LeaderEpoch
+			fits = at.LeaderEpoch == cluster.NoLeaderEpoch || (known && epoch == at.LeaderEpoch)
 		} else {
 			fits = at.Offset >= start && at.Offset <= end
 		}
 		return nil
 	})
-	if err != nil || fits && !index.IndexesRemoteTier() {
+	if err != nil || (fits && !index.IndexesRemoteTier()) {
 		return p, err
 	}
 	if at.Offset != cluster.NoOffset {

@@ -136,7 +136,7 @@ func TestPassNeverBreaksBounds(t *testing.T) {
 		for i, r := range plan.Removals {
 			require.Equal(t, s.Segments[i].Base, r.Segment.Base)
 			below := r.Segment.Next <= plan.LogStart
-			require.True(t, below || s.Tiered && r.Segment.Next <= s.RemoteEnd, "%+v %+v", s, r)
+			require.True(t, below || (s.Tiered && r.Segment.Next <= s.RemoteEnd), "%+v %+v", s, r)
 		}
 		if plan.LogStart > s.LogStart {
 			require.LessOrEqual(t, plan.LogStart, s.HighWatermark)

@@ -330,7 +330,7 @@ func (h *history) count(s *keyindex.Segment, b recordbatch.Batch, dead map[clust
 			require.NoError(h.t, err)
 			s.Records++
 			s.RecordBytes += int64(r.Bytes)
-			removable = removable || r.Tombstone && !h.wasAborted(b)
+			removable = removable || (r.Tombstone && !h.wasAborted(b))
 			switch {
 			case dead[r.Offset]:
 				s.DeadRecords++

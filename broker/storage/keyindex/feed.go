@@ -87,7 +87,7 @@ func (f *Feed) Add(b recordbatch.Batch, aborted bool) error {
 
 // mergeIfFull merges the in-memory table into the database if it has no room for the given number of records.
 func (f *Feed) mergeIfFull(records int) error {
-	if f.table.used > 0 && !f.table.roomFor(records) || len(f.dead) >= f.deadMax {
+	if (f.table.used > 0 && !f.table.roomFor(records)) || len(f.dead) >= f.deadMax {
 		return f.mergeIntoDB()
 	}
 	return nil

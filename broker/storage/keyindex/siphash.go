@@ -13,7 +13,7 @@ type hash struct{ hi, lo uint64 }
 
 func (h hash) compare(o hash) int {
 	switch {
-	case h.hi < o.hi || h.hi == o.hi && h.lo < o.lo:
+	case h.hi < o.hi || (h.hi == o.hi && h.lo < o.lo):
 		return -1
 	case h == o:
 		return 0

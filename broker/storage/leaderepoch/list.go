@@ -116,7 +116,7 @@ func (l *List) TruncateFromEnd(end cluster.Offset) bool {
 // and starts there from now on.
 func (l *List) TruncateFromStart(start cluster.Offset) bool {
 	past := sort.Search(len(l.entries), func(i int) bool { return l.entries[i].Start > start })
-	if past == 0 || past == 1 && l.entries[0].Start == start {
+	if past == 0 || (past == 1 && l.entries[0].Start == start) {
 		return false
 	}
 	// Copy, so that the dropped entries can be garbage collected.

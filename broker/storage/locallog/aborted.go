@@ -32,7 +32,7 @@ func (l *Log) abortedTxnsInRange(s *segmentList, from, to cluster.Offset, verify
 		if err := seg.CheckForLostTxnIndex(); err != nil {
 			return nil, err
 		}
-		if seg.TxnIndexSuspect() || verifyIndexes && !seg.TxnIndexVerified() && seg.Info().Sealed {
+		if seg.TxnIndexSuspect() || (verifyIndexes && !seg.TxnIndexVerified() && seg.Info().Sealed) {
 			if err := l.rebuildTxnIndex(s.list, i); err != nil {
 				return nil, err
 			}
@@ -47,7 +47,7 @@ func (l *Log) abortedTxnsInRange(s *segmentList, from, to cluster.Offset, verify
 			return nil, err
 		}
 		txns = more
-		if complete || i+1 < len(s.list) && seg.Next() >= to && l.stableOffsetAtSegmentEnd(seg) >= to {
+		if complete || (i+1 < len(s.list) && seg.Next() >= to && l.stableOffsetAtSegmentEnd(seg) >= to) {
 			break
 		}
 	}
@@ -82,7 +82,7 @@ func (l *Log) rebuildTxnIndex(segs []*segment.Segment, i int) error {
 	defer l.txnRebuildMu.Unlock()
 	seg := segs[i]
 	stored, damage := seg.Aborted()
-	if damage == nil && seg.TxnIndexVerified() || damage != nil && !seg.TxnIndexDamaged(damage) {
+	if (damage == nil && seg.TxnIndexVerified()) || (damage != nil && !seg.TxnIndexDamaged(damage)) {
 		return damage
 	}
 	made, err := l.abortedTxnsFromBatches(segs, i)

@@ -151,7 +151,7 @@ func (l *Log) readFrom(s *segmentList, lim segment.ReadLimits, slice *Slice) err
 			lim.MaxBytes -= bytes
 			lim.MinOne = false
 		}
-		if !r.AtEnd || lim.MaxBytes <= 0 && !lim.MinOne {
+		if !r.AtEnd || (lim.MaxBytes <= 0 && !lim.MinOne) {
 			return nil
 		}
 	}

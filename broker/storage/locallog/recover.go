@@ -195,7 +195,7 @@ func (l *Log) prepareRecoverySync() error {
 // mayDeferSync reports whether syncing a recovered segment can be left to the next flush: it lies past the recovery point,
 // and the limit on unsynced segments is not reached.
 func (l *Log) mayDeferSync(next cluster.Offset, isLastSegment bool) bool {
-	return isLastSegment || next > l.durableBelow() && len(l.mu.unsynced) < unsyncedSegmentsMax
+	return isLastSegment || (next > l.durableBelow() && len(l.mu.unsynced) < unsyncedSegmentsMax)
 }
 
 // sealRecovered seals a recovered segment that is not the last. If the segment is synced,

@@ -197,7 +197,7 @@ func (rw *Rewrite) Prepare(removedBelow cluster.Offset) error {
 		return l.rewriteError("rewrite: write what is replaced", err)
 	}
 	err := l.updateCompactionCheckpoint(func(c *compactionCheckpoint) {
-		if rw.snapshot != nil || rw.head != nil && !rw.gaps && rw.end == rw.next {
+		if rw.snapshot != nil || (rw.head != nil && !rw.gaps && rw.end == rw.next) {
 			return // copying a suffix or a complete prefix adds no offset gaps
 		}
 		c.known = true

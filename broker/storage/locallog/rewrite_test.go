@@ -219,7 +219,7 @@ func allOrNothing(t *testing.T, outs int) {
 				// Some of each, so that none of the new ones but the first begins where an old one does.
 				return b.BaseOffset() >= next || b.BaseOffset()%3 != 1
 			}
-			return b.BaseOffset() >= next || b.BaseOffset() >= segments[1].Base && b.BaseOffset() < segments[1].Base+9
+			return b.BaseOffset() >= next || (b.BaseOffset() >= segments[1].Base && b.BaseOffset() < segments[1].Base+9)
 		}
 		err := rewriteKeeping(l, first, next, 5, keep)
 		if !hit {

@@ -251,7 +251,7 @@ func (tw *twin) recovered(t *testing.T, l *Log, flushed cluster.Offset) {
 	require.GreaterOrEqual(t, l.EndOffset(), flushed, "L2: what was flushed is there")
 	require.LessOrEqual(t, l.EndOffset(), tw.end)
 	end := l.EndOffset()
-	if n := len(tw.batches); end < tw.end || n > 0 && tw.batches[n-1].NextOffset() < tw.end {
+	if n := len(tw.batches); end < tw.end || (n > 0 && tw.batches[n-1].NextOffset() < tw.end) {
 		tw.truncate(end)
 	}
 	// A hole at the end of the log that no batch has closed is not remembered,

@@ -102,7 +102,7 @@ func (l Loader) verifyCheckpoints(d *Dir) (starts *checkpointCopy, startsConfirm
 		}
 		l.correctCheckpoint(&d.Recovery, capped)
 	}
-	if d.Clean && d.Epoch >= 0 && (d.Epoch < l.LastRun || current(points) && uint64(d.Epoch) > points.index) {
+	if d.Clean && d.Epoch >= 0 && (d.Epoch < l.LastRun || (current(points) && uint64(d.Epoch) > points.index)) {
 		l.Logger.Warn("the clean-shutdown file is not from the last run and is ignored", "dir", d.Path, "broker_epoch", d.Epoch, "last_broker_epoch", l.LastRun)
 		d.Clean, d.Outdated = false, d.Epoch < l.LastRun
 	}

@@ -272,7 +272,7 @@ func (d *Dirs) PreviousEpoch() cluster.BrokerEpoch {
 		if one.Fresh {
 			continue
 		}
-		if !one.Clean || epoch != cluster.NoBrokerEpoch && one.Epoch != epoch {
+		if !one.Clean || (epoch != cluster.NoBrokerEpoch && one.Epoch != epoch) {
 			return cluster.NoBrokerEpoch
 		}
 		epoch = one.Epoch

@@ -58,7 +58,7 @@ func (l Loader) Load(d *Dir, dirFS disk.FS) error {
 // same time.
 func (d *Dir) wroteCheckpoints() bool {
 	recovery, marks := len(d.Recovery.All()), len(d.Marks.All())
-	return d.Clean || recovery > 0 && marks > 0
+	return d.Clean || (recovery > 0 && marks > 0)
 }
 
 // HadRecords returns a replica's checkpointed recovery point, and reports whether it shows that the replica had records.

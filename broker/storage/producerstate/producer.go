@@ -117,7 +117,7 @@ func (p *producer) checkSequence(b recordbatch.Batch) error {
 		return nil
 	}
 	last := p.lastSequence()
-	if int64(first) == int64(last)+1 || first == 0 && last == math.MaxInt32 {
+	if int64(first) == int64(last)+1 || (first == 0 && last == math.MaxInt32) {
 		return nil
 	}
 	return fmt.Errorf("%w: producer %d: %d after %d", ErrOutOfOrderSequence, p.id, first, last)

@@ -39,14 +39,14 @@ func (u *UnknownProducers) Check(m *Manager, b recordbatch.Batch, now time.Time)
 	epoch := b.ProducerEpoch()
 	sequence := b.BaseSequence()
 	lowest, refused := u.lowest[id]
-	if m.producers[id] != nil || sequence <= 0 || refused && epoch == lowest.epoch && sequence == lowest.sequence {
+	if m.producers[id] != nil || sequence <= 0 || (refused && epoch == lowest.epoch && sequence == lowest.sequence) {
 		delete(u.lowest, id)
 		return nil
 	}
-	if u.lowest == nil || !refused && len(u.lowest) >= unknownProducersMax {
+	if u.lowest == nil || (!refused && len(u.lowest) >= unknownProducersMax) {
 		u.lowest = map[cluster.ProducerID]refusedBatch{}
 	}
-	if !refused || now.Sub(lowest.at) > refusedSequenceTTL || epoch > lowest.epoch || epoch == lowest.epoch && sequence < lowest.sequence {
+	if !refused || now.Sub(lowest.at) > refusedSequenceTTL || epoch > lowest.epoch || (epoch == lowest.epoch && sequence < lowest.sequence) {
 		u.lowest[id] = refusedBatch{epoch, sequence, now}
 	}
 	return fmt.Errorf("%w: producer %d is new here and starts at sequence %d", ErrSendAgain, id, sequence)

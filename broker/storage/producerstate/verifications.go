@@ -63,7 +63,7 @@ func (vs *Verifications) Begin(m *Manager, w TxnWrite, now time.Time) (Verificat
 		v = &verification{TxnWrite: w}
 		vs.byProducer[w.ProducerID] = v
 	}
-	if w.ProducerEpoch > v.ProducerEpoch || w.ProducerEpoch == v.ProducerEpoch && w.Sequence < v.Sequence {
+	if w.ProducerEpoch > v.ProducerEpoch || (w.ProducerEpoch == v.ProducerEpoch && w.Sequence < v.Sequence) {
 		v.TxnWrite = w
 	}
 	v.lastSeen = now
@@ -96,7 +96,7 @@ func (vs *Verifications) Check(m *Manager, b recordbatch.Batch, g VerificationGu
 	}
 	// An unknown producer may start at any sequence (S2). It must still not overtake an
 	// earlier batch that failed its verification and will be sent again.
-	if first := b.BaseSequence(); first > v.Sequence || v.Adds && first > 0 {
+	if first := b.BaseSequence(); first > v.Sequence || (v.Adds && first > 0) {
 		return fmt.Errorf("%w: producer %d: a batch before sequence %d is missing", ErrOutOfOrderSequence, id, first)
 	}
 	return nil

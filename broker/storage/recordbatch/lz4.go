@@ -65,7 +65,7 @@ func (l *lz4Blocks) next(dst []byte) (int, error) {
 	}
 	header, rest := binary.LittleEndian.Uint32(l.rest), l.rest[4:]
 	size, sumBytes := int(header&^lz4UncompressedBlockFlag), 0
-	if size == 0 && l.flags&lz4FlagContentSum != 0 || size > 0 && l.flags&lz4FlagBlockSum != 0 {
+	if (size == 0 && l.flags&lz4FlagContentSum != 0) || (size > 0 && l.flags&lz4FlagBlockSum != 0) {
 		sumBytes = 4
 	}
 	switch {
@@ -106,5 +106,5 @@ func (l *lz4Blocks) decode(dst, block []byte, uncompressed bool) (int, error) {
 }
 
 func (l *lz4Blocks) irregular() bool {
-	return len(l.rest) > 0 || l.flags&lz4FlagSize != 0 && l.missing != 0
+	return len(l.rest) > 0 || (l.flags&lz4FlagSize != 0 && l.missing != 0)
 }

@@ -115,7 +115,7 @@ func (s *snappyBlocks) next(dst []byte) (int, error) {
 		s.rest, s.headers = s.rest[xerialHeaderBytes:], s.headers+1
 	}
 	block, rest := s.rest, []byte(nil)
-	if len(block) == 0 || s.headers > 0 && len(block) < 4 {
+	if len(block) == 0 || (s.headers > 0 && len(block) < 4) {
 		return 0, io.EOF
 	}
 	if s.headers > 0 {

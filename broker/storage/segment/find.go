@@ -231,7 +231,7 @@ func (v *view) rangeWithinLimits(start, limit int64, from cluster.Offset, lim Re
 		return r, err
 	}
 	for more := w.h.Bytes > 0 || w.next(); more; more = w.next() {
-		fits := w.h.End() <= limit || lim.MinOne && w.h.Position == start
+		fits := w.h.End() <= limit || (lim.MinOne && w.h.Position == start)
 		if !fits || w.h.Next > lim.Bound {
 			if r.End > start && r.End == w.h.Position && r.Next == from {
 				r.Next = w.h.Base

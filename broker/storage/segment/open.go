@@ -64,7 +64,7 @@ func (s *Segment) checkIndexes(st *state, intervalBytes int) (OffsetEntry, error
 	st.indexCount = x.count
 	if x.count > 0 {
 		last = decodeOffsetEntry(x.last[:], s.base)
-		if last.Offset < s.base || last.Position < 0 || last.Position >= st.bytes || last.Position == 0 && x.count > 1 {
+		if last.Offset < s.base || last.Position < 0 || last.Position >= st.bytes || (last.Position == 0 && x.count > 1) {
 			return last, needsRecovery(s.indexName, "last entry (%d, %d) with %d bytes of log: %v", last.Offset, last.Position, st.bytes, ErrIndexPastLogEnd)
 		}
 	}
@@ -75,7 +75,7 @@ func (s *Segment) checkIndexes(st *state, intervalBytes int) (OffsetEntry, error
 	st.timeCount = t.count
 	if t.count > 0 {
 		e := decodeTimeEntry(t.last[:], s.base)
-		if e.Offset < s.base || e.Timestamp < 0 || st.bytes == 0 || t.count > 1 && allZero(t.last[:]) {
+		if e.Offset < s.base || e.Timestamp < 0 || st.bytes == 0 || (t.count > 1 && allZero(t.last[:])) {
 			return last, needsRecovery(s.timeName, "last entry (%d, %d)", e.Timestamp, e.Offset)
 		}
 		st.maxTimestamp, st.offsetOfMaxTimestamp = e.Timestamp, e.Offset

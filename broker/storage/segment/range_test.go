@@ -126,7 +126,7 @@ func requireRange(t *testing.T, s *Segment, headers []Header, from cluster.Offse
 	}
 	start, end, n := in[0].Position, in[0].Position, 0
 	for _, h := range in {
-		fits := h.End()-start <= lim.MaxBytes || lim.MinOne && n == 0
+		fits := h.End()-start <= lim.MaxBytes || (lim.MinOne && n == 0)
 		if !fits || h.Next > lim.Bound {
 			break
 		}

@@ -97,9 +97,9 @@ func aclOf(r ops.Row) (access.ACL, error) {
 		{"patternType", r.Pattern, a.Pattern == 0},
 		{"operation", r.Operation, a.Operation == 0},
 		{"permission", r.Permission, a.Permission == 0},
-		{"name", r.Name, r.Name == "" || a.Resource == access.Cluster && r.Name != access.ClusterName},
+		{"name", r.Name, r.Name == "" || (a.Resource == access.Cluster && r.Name != access.ClusterName)},
 		{"principal", r.Principal, !strings.Contains(r.Principal, ":")},
-		{"host", r.Host, r.Host == "" || strings.Contains(r.Host, "/") && notRange != nil},
+		{"host", r.Host, r.Host == "" || (strings.Contains(r.Host, "/") && notRange != nil)},
 	} {
 		if field.bad {
 			return a, fmt.Errorf("%q is not a valid %s", field.text, field.name)

@@ -108,7 +108,7 @@ func (g *grantFlags) acls() ([]access.ACL, error) {
 			a.Permission = access.Deny
 		}
 		for _, p := range g.principals {
-			if kind, name, _ := strings.Cut(principalOf(p), ":"); name == "" || kind != "User" && strings.EqualFold(kind, "User") {
+			if kind, name, _ := strings.Cut(principalOf(p), ":"); name == "" || (kind != "User" && strings.EqualFold(kind, "User")) {
 				return nil, usage.Errorf("%q matches no client; write User:NAME, or the name alone", p)
 			}
 			for _, host := range hosts {
@@ -143,7 +143,7 @@ func (g *grantFlags) patterns() (acls []access.ACL, _ error) {
 		return nil, usage.Errorf("--input and --output-topic need --streams or --connect")
 	case (application || plainClient) && (g.operations != nil || g.deny || g.cluster):
 		return nil, usage.Errorf("a preset takes no --operation, --deny or --cluster")
-	case application && (plainClient || g.resources() != nil || g.streams != "" && g.connect != ""):
+	case application && (plainClient || g.resources() != nil || (g.streams != "" && g.connect != "")):
 		return nil, usage.Errorf("--streams and --connect take no other preset, and name their topics with --input and --output-topic")
 	case g.streams != "":
 		return g.kafkaStreamsACLs(), nil

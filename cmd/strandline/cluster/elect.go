@@ -78,7 +78,7 @@ func (f *electFlags) run(ctx context.Context, topics []string) error {
 	var elections []election
 	var failed output.Failures
 	for _, p := range status.Partitions {
-		if !p.Offline() || !f.all && p.Topic != topics[0] || f.partition >= 0 && p.Partition != f.partition {
+		if !p.Offline() || (!f.all && p.Topic != topics[0]) || (f.partition >= 0 && p.Partition != f.partition) {
 			continue
 		}
 		if e, err := chooseLeader(p, f.without); err != nil {

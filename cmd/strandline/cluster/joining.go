@@ -53,7 +53,7 @@ func (m *moveCommand) planAfterBrokersJoin(ctx context.Context) (plan report.Reb
 func joiningBrokers(plan *report.RebalancePlan, status *report.Cluster) (ids []cluster.BrokerID) {
 	for _, n := range status.Nodes {
 		at := slices.IndexFunc(plan.Brokers, func(b report.BrokerLoad) bool { return b.ID == n.ID })
-		leftOut := at < 0 && slices.Contains(n.Roles, "broker") || at >= 0 && plan.Brokers[at].Excluded == report.ExcludedDown
+		leftOut := (at < 0 && slices.Contains(n.Roles, "broker")) || (at >= 0 && plan.Brokers[at].Excluded == report.ExcludedDown)
 		if leftOut && n.Answers && n.Drain == "" && slices.Contains([]string{report.Starting, report.Fenced, report.Active}, n.State) {
 			ids = append(ids, n.ID)
 		}

@@ -15,7 +15,7 @@ import (
 // trimTrailingAbortedRecords shortens each span so that it does not end with aborted records. The client library skips those silently, and an
 // open transaction can hide their abort marker, so a bounded read would never reach the span's end.
 func (f *consumeFlags) trimTrailingAbortedRecords(ctx context.Context, topic string, spans map[int32]offsetSpan) error {
-	if f.isolation != client.ReadCommitted || !f.exitAtEnd && f.last == 0 {
+	if f.isolation != client.ReadCommitted || (!f.exitAtEnd && f.last == 0) {
 		return nil
 	}
 	return f.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {

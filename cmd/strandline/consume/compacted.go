@@ -27,7 +27,7 @@ func (f *consumeFlags) exhaustedPartitions(ctx context.Context, topic string, ne
 	for p, end := range endOffsets {
 		for at := nextOffsets[p]; at < end; {
 			fetched, after := fetchOnce(ctx, conn, topics[topic], p, at, f.isolation)
-			if fetched.Err != nil || after == at || len(fetched.Records) > 0 && fetched.Records[0].Offset < end {
+			if fetched.Err != nil || after == at || (len(fetched.Records) > 0 && fetched.Records[0].Offset < end) {
 				return partitions
 			}
 			at = after

@@ -226,7 +226,7 @@ func (f *consumeFlags) readSpans(ctx context.Context, topic string, spans map[in
 		}
 		fetches.EachRecord(func(r *kgo.Record) { next[r.Partition] = r.Offset + 1 })
 		records := slices.DeleteFunc(fetches.Records(), func(r *kgo.Record) bool {
-			return r.Attrs.IsControl() || stopAtEnd && r.Offset >= spans[r.Partition].end
+			return r.Attrs.IsControl() || (stopAtEnd && r.Offset >= spans[r.Partition].end)
 		})
 		if err := c.deliver(fetches, func() error { return handle(records) }); err != nil {
 			return err

@@ -61,7 +61,7 @@ type groupReader struct {
 // consumeInConsumerGroup reads as a member of --group.
 func (f *consumeFlags) consumeInConsumerGroup(ctx context.Context, topic string) error {
 	from, open, err := f.unreadGroupOffsetRanges(ctx, topic)
-	if err != nil || f.exitAtEnd && len(open) == 0 {
+	if err != nil || (f.exitAtEnd && len(open) == 0) {
 		return err
 	}
 	begin := f.from.ClientOffset()
@@ -368,7 +368,7 @@ func (g *groupReader) commitOnce(ctx context.Context) (failed error) {
 
 // isTransient reports whether a request may succeed once the broker is back.
 func isTransient(err error) bool {
-	return kerr.IsRetriable(err) || err != nil && !errors.As(err, new(*kerr.Error))
+	return kerr.IsRetriable(err) || (err != nil && !errors.As(err, new(*kerr.Error)))
 }
 
 // atEnd reports whether the group has read each partition up to the end that it

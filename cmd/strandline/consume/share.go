@@ -164,7 +164,7 @@ func (w *shareWorker) read(ctx context.Context, spans map[int32]offsetSpan) erro
 			return err
 		}
 		err := w.cl.deliver(fetches, func() error { return w.processAndAcknowledge(ctx, fetches.Records()) })
-		last := err != nil || ctx.Err() != nil || w.count > 0 && w.handled >= w.count
+		last := err != nil || ctx.Err() != nil || (w.count > 0 && w.handled >= w.count)
 		if unconfirmed := w.flushAcks(ctx); unconfirmed != nil {
 			unconfirmed = fmt.Errorf("group %s did not confirm the last acknowledgements, so their records may be delivered again: %w", output.SafeName(w.share), unconfirmed)
 			if last {

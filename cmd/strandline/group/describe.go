@@ -135,7 +135,7 @@ func (f *groupDescribeFlags) printText(groups []ops.Group) error {
 		if f.showsOffsets() {
 			printOffsets(w, g)
 		}
-		if (f.members || g.IsShare() && !f.offsets && len(g.Members) > 0) && g.Members != nil {
+		if (f.members || (g.IsShare() && !f.offsets && len(g.Members) > 0)) && g.Members != nil {
 			printMembers(w, g)
 		}
 		if err := cmp.Or(w.Flush(), out.Flush()); err != nil {

@@ -135,7 +135,7 @@ func (p *promotion) attempt(ctx context.Context) (result mirror.Promotion, err e
 	err = p.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {
 		query.Set("timeout", max(time.Until(p.checksDeadline), time.Millisecond).String())
 		err := conn.RequestAction(ctx, conn.SeedBrokers()[0], path+"?"+query.Encode(), &result)
-		p.unanswered = p.unanswered || client.ConnectionLost(err) || err != nil && ctx.Err() != nil || errors.Is(err, kerr.BrokerNotAvailable)
+		p.unanswered = p.unanswered || client.ConnectionLost(err) || (err != nil && ctx.Err() != nil) || errors.Is(err, kerr.BrokerNotAvailable)
 		return err
 	})
 	return result, err

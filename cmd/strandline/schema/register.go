@@ -73,7 +73,7 @@ func detectSchemaType(name, text string) format.Type {
 	switch extension := strings.ToLower(filepath.Ext(name)); {
 	case extension == ".avsc" || strings.HasPrefix(text, `"`) || strings.HasPrefix(text, "["):
 		return format.Avro
-	case extension == ".proto" || extension != ".json" && !strings.HasPrefix(text, "{"):
+	case extension == ".proto" || (extension != ".json" && !strings.HasPrefix(text, "{")):
 		return format.Protobuf
 	}
 	var members map[string]any

@@ -136,7 +136,7 @@ func (o *options) applyArgs(args, nodes []string) (err error) {
 			return usage.Errorf("--node %s: want ID=HOST[:PORT][,NAME...], as in 1=kafka1.example.com,10.0.0.1", output.ShellQuote(text))
 		}
 		for _, other := range o.nodes {
-			if other.id == n.id || other.hosts[0] == n.hosts[0] && max(other.port-n.port, n.port-other.port) <= certificatePort {
+			if other.id == n.id || (other.hosts[0] == n.hosts[0] && max(other.port-n.port, n.port-other.port) <= certificatePort) {
 				return usage.Errorf("--node %s: node %d has the same id or ports; each node needs three ports, as in 1=localhost:9092 and 2=localhost:9095", text, other.id)
 			}
 		}
@@ -155,7 +155,7 @@ func parseNode(text string) (node, bool) {
 	}
 	invalid := func(host string) bool {
 		ip := net.ParseIP(host)
-		return ip.IsUnspecified() || ip == nil && !hostName.MatchString(host)
+		return ip.IsUnspecified() || (ip == nil && !hostName.MatchString(host))
 	}
 	return n, err == nil && n.port > 0 && n.port+defaultAdminPort-defaultPort <= 65535 && !slices.ContainsFunc(n.hosts, invalid) && n.hosts[0][0] != '*'
 }

@@ -87,7 +87,7 @@ func flushSummaryText(f backup.FlushProgress) string {
 
 // printBackupStatus prints which data is not yet backed up to the object store. b is nil if the broker is too old to report that.
 func printBackupStatus(w io.Writer, b *report.Backup, damage []report.DamagedObjects) {
-	if b == nil || b.Waived && b.MetadataError == "" {
+	if b == nil || (b.Waived && b.MetadataError == "") {
 		return
 	}
 	fmt.Fprintf(w, "\nif all disks were lost now, tiered topics would lose %s\n", ops.DataAtRiskText(b, damage, output.Pluralize))

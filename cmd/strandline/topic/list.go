@@ -39,7 +39,7 @@ func (f *topicFlags) list(ctx context.Context) error {
 		return usage.Errorf("--sort %s: want name, size or traffic", output.ShellQuote(f.sort))
 	}
 	// By default, print only the names when the output is not a terminal, because scripts expect one name per line.
-	f.namesOnly = f.namesOnly || !f.long && !f.JSON() && f.sort == "name" && progress.TerminalColumns(os.Stdout) == 0
+	f.namesOnly = f.namesOnly || (!f.long && !f.JSON() && f.sort == "name" && progress.TerminalColumns(os.Stdout) == 0)
 	l, err := ops.List(ctx, f.Flags, !f.namesOnly || f.sort == "size")
 	switch {
 	case err != nil:

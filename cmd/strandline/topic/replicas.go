@@ -151,7 +151,7 @@ func (r *replicationChange) appliesToPartition(p *partitionAssignment) bool {
 
 // hasWantedFactor reports whether p needs no change. --all never shrinks an internal topic.
 func (r *replicationChange) hasWantedFactor(p *partitionAssignment) bool {
-	return len(p.replicas) == int(r.replication) || r.all && cluster.IsInternalTopic(p.topic) && len(p.replicas) > int(r.replication)
+	return len(p.replicas) == int(r.replication) || (r.all && cluster.IsInternalTopic(p.topic) && len(p.replicas) > int(r.replication))
 }
 
 func (f *topicFlags) alterReplication(ctx context.Context, name string, rate int64) error {

@@ -55,7 +55,7 @@ func (w *worker) audit() error {
 	if err != nil {
 		return err
 	}
-	if (w.p.name == "tiered" || w.p.table && !w.p.trimmed) && lastTiered < final.End/2 && !w.run.stuck {
+	if (w.p.name == "tiered" || (w.p.table && !w.p.trimmed)) && lastTiered < final.End/2 && !w.run.stuck {
 		return fmt.Errorf("the tier has only reached offset %d of %d", lastTiered, final.End)
 	}
 	if w.run.plan.Transactions {

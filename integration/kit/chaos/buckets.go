@@ -68,7 +68,7 @@ func (p Plan) withWritePaths(topics []topic) []topic {
 	order := r.Perm(len(topics))
 	for i := range topics {
 		t := &topics[order[i]]
-		t.bucket, t.flips = i > 0, i == 1 || i == 0 && r.IntN(2) == 0
+		t.bucket, t.flips = i > 0, i == 1 || (i == 0 && r.IntN(2) == 0)
 		if !t.keyed() {
 			t.conversion = pick(r, setting{}, setting{}, setting{"compression.type", "snappy"}, setting{"message.timestamp.type", "LogAppendTime"})
 		}

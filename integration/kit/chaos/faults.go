@@ -20,13 +20,13 @@ func (r *run) noticeExit(node int32) {
 // inject applies a fault if the cluster supports it and the node's state allows it.
 func (r *run) inject(f Fault) {
 	s := r.state[f.Node]
-	if !r.cluster.Supports(f.Kind) || f.Node == f.Peer || f.Kind == ClockJump && r.plan.SteadyClocks {
+	if !r.cluster.Supports(f.Kind) || f.Node == f.Peer || (f.Kind == ClockJump && r.plan.SteadyClocks) {
 		return
 	}
 	r.noticeExit(f.Node)
 	switch f.Kind {
 	case Kill, Stop, PowerLoss, Freeze:
-		if !s.up || (s.frozen || s.diskHung) && f.Kind == Stop {
+		if !s.up || ((s.frozen || s.diskHung) && f.Kind == Stop) {
 			return
 		}
 		s.up, s.frozen = f.Kind == Freeze, f.Kind == Freeze
@@ -56,7 +56,7 @@ func (r *run) start(node int32) {
 func (r *run) repairFaults() {
 	for _, node := range r.nodes {
 		s := r.state[node]
-		if s.diskFailed || s.diskFull && s.up && r.cluster.Exited(node) != nil {
+		if s.diskFailed || (s.diskFull && s.up && r.cluster.Exited(node) != nil) {
 			r.inject(Fault{Kind: Kill, Node: node})
 		}
 		s.frozen, s.diskFailed, s.diskFull, s.diskHung = false, false, false, false

@@ -144,7 +144,7 @@ func (m *mirrorRun) checkTargetReads(p *partition, source finalLog, end int64) {
 	}
 	for _, e := range m.target.history.Events() {
 		for _, r := range e.Records {
-			if e.Partition == p.name && (r.Offset >= end || e.Kind == history.ReadCommitted && aborted[r.Txn]) {
+			if e.Partition == p.name && (r.Offset >= end || (e.Kind == history.ReadCommitted && aborted[r.Txn])) {
 				m.miscopied(p.name, "node %d served %+v, which is aborted or past the final end %d", e.Node, r, end)
 			}
 		}
@@ -199,7 +199,7 @@ func (m *mirrorRun) compareGroups() error {
 			return errors.Join(sourceErr, err)
 		case g == group && copied != movedOffset:
 			m.miscopied(offsetsTopic, "offset %d replaced the commit of a group that had moved", copied)
-		case g != group && (copied > original || copied < original && !m.failsOver):
+		case g != group && (copied > original || (copied < original && !m.failsOver)):
 			m.miscopied(offsetsTopic, "group %s has offset %d, but %d at the source", g, copied, original)
 		}
 	}

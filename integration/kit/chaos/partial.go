@@ -166,7 +166,7 @@ func (r *run) expectLeaders(before map[*partition]placement, fault string) {
 		_, _ = r.look(r.admin, node) // any node may be the first to know
 	}
 	for p, was := range before {
-		if now := p.placement(); now.Leader != was.Leader || now.LeaderEpoch != was.LeaderEpoch && !p.bucket && !p.flips {
+		if now := p.placement(); now.Leader != was.Leader || (now.LeaderEpoch != was.LeaderEpoch && !p.bucket && !p.flips) {
 			r.outage(p, "after %s, node %d leads epoch %d in place of node %d and epoch %d", fault, now.Leader, now.LeaderEpoch, was.Leader, was.LeaderEpoch)
 		}
 	}
@@ -211,7 +211,7 @@ func (r *run) askDeposed(before map[*partition]placement, mustRefuse bool) {
 		w := &worker{client: newClient(r.cluster), run: r, p: p, at: was}
 		readers.Go(func() {
 			defer w.close()
-			if _, _, err := w.read(readUncommitted, was.Leader, p.ackedAt.Load()); !mustRefuse || err != nil && !refused(err) {
+			if _, _, err := w.read(readUncommitted, was.Leader, p.ackedAt.Load()); !mustRefuse || (err != nil && !refused(err)) {
 				return
 			}
 			if _, err := w.fetch(readUncommitted, was.Leader, was.LeaderEpoch, p.name, 0); err == nil {

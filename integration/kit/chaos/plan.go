@@ -187,7 +187,7 @@ func (p Plan) internalTopics() []topic {
 func (t topic) internal() bool { return t.name == offsetsTopic || t.name == transactionsTopic }
 
 // mayLose reports whether a topic's records expire, or the faults go beyond what its settings cover.
-func (p Plan) mayLose(t topic) bool { return t.unclean || t.expires || p.Blackouts && !t.flushed }
+func (p Plan) mayLose(t topic) bool { return t.unclean || t.expires || (p.Blackouts && !t.flushed) }
 
 func (p Plan) configOf(t topic) map[string]string {
 	c := map[string]string{"min.insync.replicas": "2", "internal.segment.bytes": "8192", "index.interval.bytes": "512"}

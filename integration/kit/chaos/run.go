@@ -208,7 +208,7 @@ func (r *run) await(what string, try func() error) bool {
 		for _, node := range r.nodes {
 			r.noticeExit(node)
 		}
-		if waited := time.Since(began); waited > r.plan.RecoveryTimeout || r.stuck && waited > answerMax {
+		if waited := time.Since(began); waited > r.plan.RecoveryTimeout || (r.stuck && waited > answerMax) {
 			r.giveUp("%s, after %v: %v", what, waited.Round(time.Second), err)
 			return false
 		}
@@ -293,7 +293,7 @@ func (r *run) checkQuorum() error {
 	want := r.nodes[:min(len(r.nodes), int(r.plan.Voters))]
 	// A drain passes a vote to any node.
 	slices.Sort(voters)
-	if len(voters) != len(want) || !r.plan.Resizes && !r.plan.Moves && !slices.Equal(voters, want) {
+	if len(voters) != len(want) || (!r.plan.Resizes && !r.plan.Moves && !slices.Equal(voters, want)) {
 		return fmt.Errorf("the voters that still have their disk are %v", voters)
 	}
 	return nil

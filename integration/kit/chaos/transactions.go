@@ -62,7 +62,7 @@ func switchProtocol(w *worker) error {
 // records may also lose a marker, except on a lone broker.
 func (r *run) transactional() []*partition {
 	return slices.DeleteFunc(slices.Clone(r.partitions), func(p *partition) bool {
-		return p.internal() || r.plan.mayLose(p.topic) && r.plan.Nodes > 1
+		return p.internal() || (r.plan.mayLose(p.topic) && r.plan.Nodes > 1)
 	})
 }
 
@@ -83,7 +83,7 @@ func (t *transactor) retry(what, topic string, request func(leader int32) error)
 		busy := errors.Is(err, kerr.ConcurrentTransactions)
 		t.unsure = t.unsure || !refused(err)
 		// After DeleteRecords, a new replica may not recognise a repeated batch.
-		if final := refused(err) && !kerr.IsRetriable(err) || t.p.trimmed; final && !busy || time.Since(began) > retryMax {
+		if final := (refused(err) && !kerr.IsRetriable(err)) || t.p.trimmed; (final && !busy) || time.Since(began) > retryMax {
 			return fmt.Errorf("%v: %s: %w", t.session, what, err)
 		}
 		time.Sleep(pause)
@@ -110,7 +110,7 @@ func (t *transactor) prepare() error {
 	if t.run.plan.Buckets && t.group == transactionGroups[0] { // only the first protocol needs this (forward B6)
 		second = second && t.rng.IntN(4) == 0
 	}
-	if t.ready && (t.session.second || !second && !t.unsure) {
+	if t.ready && (t.session.second || (!second && !t.unsure)) {
 		t.session.second = second
 		return nil
 	}
@@ -254,7 +254,7 @@ func (t *transactor) sendLate(txn int32) (wait func()) {
 		w.close()
 		w.record(history.Event{Kind: history.Note, Txn: txn, Text: fmt.Sprint("a late write: ", err)})
 		// In the first protocol the epoch stays, and its sequence now has a gap.
-		t.unsure = t.unsure || err != nil && !s.second
+		t.unsure = t.unsure || (err != nil && !s.second)
 	}
 }
 

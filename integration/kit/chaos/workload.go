@@ -216,7 +216,7 @@ func (p *producer) newBatch(w *worker) batch {
 				r.Key = fmt.Appendf(nil, "%d-%d", p.next.Producer, w.rng.Int32N(p.next.Number/4+1))
 			}
 			// The history must learn of each tombstone, by its acknowledgement or its upload.
-			if (p.id >= 0 || w.p.table && w.p.alwaysTiered()) && w.rng.IntN(4) == 0 {
+			if (p.id >= 0 || (w.p.table && w.p.alwaysTiered())) && w.rng.IntN(4) == 0 {
 				r.Value = nil
 			}
 		}

@@ -155,7 +155,7 @@ func (a *attachment) neverCommits(txn int32) bool {
 }
 
 func (a *attachment) isCommitted(r Record) bool {
-	return a.ledger.counts(r) || r.Marker == "" && a.shown[r.Txn]
+	return a.ledger.counts(r) || (r.Marker == "" && a.shown[r.Txn])
 }
 
 // AttachWork counts the changes that followed partitions have taken from their source.

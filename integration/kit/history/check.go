@@ -225,7 +225,7 @@ func (c *checker) checkRising(rule Rule, fetched, listed Kind) {
 	for i, e := range events {
 		for j := range i {
 			before := &events[j]
-			binds := before.Epoch == e.Epoch || before.Epoch < e.Epoch && e.Kind == listed
+			binds := before.Epoch == e.Epoch || (before.Epoch < e.Epoch && e.Kind == listed)
 			if binds && before.Offset > e.Offset && before.At.Before(e.Asked) {
 				c.fail(rule, "%d in epoch %d (%s) follows %d in epoch %d (%s)",
 					e.Offset, e.Epoch, source(e), before.Offset, before.Epoch, source(*before))

@@ -157,7 +157,7 @@ func (c *checker) checkDeadLetters(q *queue) {
 	for _, r := range c.log {
 		for _, l := range q.deadLetters[r.Offset] {
 			switch gone := c.removable(r) || r.Offset < c.highest(DeleteSent); {
-			case r.Marker != "" || q.Kind == SubscribedCommitted && c.ledger.hidden(r.Txn, time.Unix(1<<40, 0)) != "":
+			case r.Marker != "" || (q.Kind == SubscribedCommitted && c.ledger.hidden(r.Txn, time.Unix(1<<40, 0)) != ""):
 				c.fail(DeadLettersHaveCause, "group %s has a dead letter for %v, which it may not read", q.Group, r)
 			case l.DeadLetter.Rejected && !rejected[place(r)], !l.DeadLetter.Rejected && l.DeadLetter.Deliveries != q.Deliveries:
 				c.fail(DeadLettersHaveCause, "%v has the dead letter %+v", r, l.DeadLetter)

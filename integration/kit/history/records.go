@@ -101,7 +101,7 @@ func (c *checker) missing(records []Record, from, to int64) (Record, bool) {
 func (c *checker) checkSequence(e Event) (end int64) {
 	end = e.Offset
 	for _, r := range e.Records {
-		if r.Offset < end || r.Offset > end && !c.compacted {
+		if r.Offset < end || (r.Offset > end && !c.compacted) {
 			c.fail(NoGap, "%s has %v where offset %d is due", source(e), r, end)
 		}
 		end = r.Offset + 1
@@ -129,8 +129,8 @@ func (c *checker) checkRange() {
 		var acked, deleted bool
 		for _, before := range events[:i] {
 			_, has := search(before.Records, e.Offset)
-			acked = acked || has && before.At.Before(e.Asked)
-			deleted = deleted || before.Kind == DeleteSent && before.Offset > e.Offset
+			acked = acked || (has && before.At.Before(e.Asked))
+			deleted = deleted || (before.Kind == DeleteSent && before.Offset > e.Offset)
 		}
 		if acked && !deleted {
 			c.fail(StaysInRange, "offset %d in epoch %d (%s)", e.Offset, e.Epoch, source(e))
@@ -185,7 +185,7 @@ func (c *checker) checkReplica(final, replica Event) {
 			c.fail(ReplicasIdentical, "node %d has %v, but the leader has %v", replica.Node, r, final.Records[i])
 		}
 		i, known := search(c.log, r.Offset)
-		if known && c.log[i].Content != r.Content || !known && !c.removable(r) {
+		if (known && c.log[i].Content != r.Content) || (!known && !c.removable(r)) {
 			c.fail(ReplicasIdentical, "node %d has %v, which was not committed", replica.Node, r)
 		}
 	}

@@ -189,7 +189,7 @@ func (h *Host) handshake(ctx context.Context, way route) error {
 			return syscall.ENETDOWN
 		case reached(givenUp):
 			return syscall.ETIMEDOUT
-		case h.frozen || n.cut[way.link] || n.cut[link{name, h.name}] || n.dropped[way] || to != nil && to.silent:
+		case h.frozen || n.cut[way.link] || n.cut[link{name, h.name}] || n.dropped[way] || (to != nil && to.silent):
 			n.wait(&n.changed, givenUp, ctx.Done())
 		default:
 			return nil

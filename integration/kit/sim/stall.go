@@ -47,7 +47,7 @@ func (p *process) awaitDisk(op disktest.Op) {
 // none while it appends to a WAL, and the commits to the Raft log take turns outside it.
 func (s *stall) covers(op disktest.Op) bool {
 	syncs := op.Kind == disktest.OpSyncData || op.Kind == disktest.OpSyncDir
-	if !strings.HasPrefix(op.Name, s.dir) || s.SyncsOnly && !syncs {
+	if !strings.HasPrefix(op.Name, s.dir) || (s.SyncsOnly && !syncs) {
 		return false
 	}
 	if isRaftWAL, _ := path.Match(metadataDir+"/raft/*.log", op.Name); isRaftWAL {

@@ -134,7 +134,7 @@ func newListView(q listRequest, t *scan.Topic, p scan.Page) listView {
 	if p.Behind > 0 {
 		l.Previous = q.link(back, p.From.String())
 	}
-	if p.Ahead > 0 || q.Text != "" && len(p.Failed) > 0 {
+	if p.Ahead > 0 || (q.Text != "" && len(p.Failed) > 0) {
 		l.Next = q.link(onward, p.To.String())
 	}
 	if p.Ending == scan.OutOfTime {

@@ -132,7 +132,7 @@ func (l listRequest) NewestFirst() bool { return l.From == "end" }
 // scanQuery returns the scan.Query for this page. The caller adds the filter and, on the first page, the start offsets.
 func (l listRequest) scanQuery() scan.Query {
 	s := scan.Query{
-		From: l.before, Backward: l.before != nil || l.after == nil && l.NewestFirst(), Floor: l.since,
+		From: l.before, Backward: l.before != nil || (l.after == nil && l.NewestFirst()), Floor: l.since,
 		Count: recordsPerPage - int(l.found), Keep: scan.RecordLimits{Bytes: 4 << 10, Headers: 20}, Bytes: l.Limit<<20 - l.bytes,
 	}
 	if !s.Backward {

@@ -53,7 +53,7 @@ func diff(before, after []string) (lines []diffLine) {
 			lines = append(lines, diffLine{" ", after[j]})
 			i = i + 1
 			j = j + 1
-		case j == len(after) || both && (common == nil || common[(i+1)*width+j] >= common[i*width+j+1]):
+		case j == len(after) || (both && (common == nil || common[(i+1)*width+j] >= common[i*width+j+1])):
 			lines, i = append(lines, diffLine{"-", before[i]}), i+1
 		default:
 			lines, j = append(lines, diffLine{"+", after[j]}), j+1

@@ -66,7 +66,7 @@ func (c configRow) FixedFor(t report.TopicTraits) bool {
 		return false
 	}
 	ofTier := slices.Contains([]string{"remote.storage.enable", "remote.log.delete.on.disable", config.WritePathKey}, c.Key)
-	return ofTier || config.IsAttachStateKey(c.Key) || t.ReadOnly && config.IsMirroredKey(c.Key)
+	return ofTier || config.IsAttachStateKey(c.Key) || (t.ReadOnly && config.IsMirroredKey(c.Key))
 }
 
 // HasNoEffectOn reports whether the config does nothing, because the topic is attached.

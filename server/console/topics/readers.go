@@ -84,7 +84,7 @@ func letterLabel(index int) string {
 
 // maxKnown returns the larger of two numbers, where any known number exceeds an unknown one.
 func maxKnown(a, b output.OptionalInt) output.OptionalInt {
-	if !a.OK || b.OK && b.N > a.N {
+	if !a.OK || (b.OK && b.N > a.N) {
 		return b
 	}
 	return a

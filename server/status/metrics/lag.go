@@ -59,7 +59,7 @@ func GroupLagCollector(r *status.Reporter, g *groupcoord.Groups, limitHit func(s
 		var queues []group.StoredQueue
 		for _, o := range offsets {
 			topic, ok := img.Topic(o.Topic)
-			if !ok || !o.TopicID.IsZero() && o.TopicID != topic.ID || o.Offset < 0 || !utf8.ValidString(o.Group) {
+			if !ok || (!o.TopicID.IsZero() && o.TopicID != topic.ID) || o.Offset < 0 || !utf8.ValidString(o.Group) {
 				continue // the topic is deleted, nothing is committed, or the group's name is not a valid label
 			}
 			active[o.Group] = o.Active

@@ -123,7 +123,7 @@ func (s *Store) matchRule(verb objstore.Verb, keys ...string) *Rule {
 	}
 	var chosen *Rule
 	for _, r := range s.rules {
-		if r.Verb != "" && r.Verb != verb || !matches(r.Key, keys) {
+		if (r.Verb != "" && r.Verb != verb) || !matches(r.Key, keys) {
 			continue
 		}
 		i := r.matched

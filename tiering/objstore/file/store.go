@@ -61,7 +61,7 @@ func (s *Store) ensureReady(op objstore.Verb) error {
 	if s.readOnly && writes {
 		return s.newError(op, "", objstore.ErrAccess, errors.New("the store was opened for reading"))
 	}
-	if s.readOnly || s.lazy && !writes || s.tmp.Load() != nil {
+	if s.readOnly || (s.lazy && !writes) || s.tmp.Load() != nil {
 		return nil
 	}
 	s.starting.Lock()
@@ -335,7 +335,7 @@ func (s *Store) examine(folder string, names []string, prefix, after string) ([]
 	entries := make([]entry, 0, len(names))
 	for _, name := range names {
 		key := folder + name
-		if key == lostFound || strings.HasPrefix(name, objstore.ReservedPrefix) || !strings.HasPrefix(key, prefix) && !strings.HasPrefix(prefix, key+"/") {
+		if key == lostFound || strings.HasPrefix(name, objstore.ReservedPrefix) || (!strings.HasPrefix(key, prefix) && !strings.HasPrefix(prefix, key+"/")) {
 			continue
 		}
 		info, err := s.fs.Stat(path.Join(s.root, key))

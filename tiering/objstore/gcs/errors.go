@@ -90,7 +90,7 @@ func (e errorResponse) diagnose(r request) httpstore.Diagnosis {
 
 func diagnoseTokenError(err error) httpstore.Diagnosis {
 	refusal, answered := errors.AsType[*oauth2.RetrieveError](err)
-	if errors.Is(err, errNoCredentials) || answered && httpstore.IsPermanentStatus(refusal.Response.StatusCode) {
+	if errors.Is(err, errNoCredentials) || (answered && httpstore.IsPermanentStatus(refusal.Response.StatusCode)) {
 		return httpstore.Diagnosis{Class: objstore.ErrAccess, Remedy: credentialsRemedy}
 	}
 	return httpstore.Diagnosis{Class: objstore.ErrUnavailable, Remedy: credentialsRemedy}

@@ -37,7 +37,7 @@ func (s *Store) Put(ctx context.Context, key string, body objstore.Body, o objst
 	}
 	s.recentWrites.add(key)
 	info := stored.info()
-	if info.Key != key || info.Bytes != body.Size() || info.HasCRC && info.CRC32C != o.CRC32C {
+	if info.Key != key || info.Bytes != body.Size() || (info.HasCRC && info.CRC32C != o.CRC32C) {
 		return objstore.Info{}, s.NewInvalidResponseError(objstore.VerbPut, key, "it describes another object than was sent")
 	}
 	return info, nil

@@ -29,7 +29,7 @@ func (r *Reader) Read(p []byte) (int, error) {
 	if errors.Is(err, io.EOF) && r.read < r.size {
 		err = io.ErrUnexpectedEOF
 	}
-	if err != nil && !errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+	if (err != nil && !errors.Is(err, io.EOF)) || errors.Is(err, io.ErrUnexpectedEOF) {
 		r.err.Store(new(err))
 	}
 	return n, err
@@ -49,7 +49,7 @@ func (b *ResponseBody) Read(p []byte) (int, error) {
 	if b.Left >= 0 {
 		b.Left -= int64(n)
 	}
-	if err == nil || errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) && b.Left <= 0 {
+	if err == nil || (errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) && b.Left <= 0) {
 		return n, err
 	}
 	if errors.Is(err, io.EOF) {

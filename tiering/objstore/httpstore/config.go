@@ -77,10 +77,10 @@ func (c Config) normalise(checksums []string) (Config, error) {
 		c.Endpoint = "https://" + c.Endpoint
 	}
 	u, err := url.Parse(c.Endpoint)
-	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
+	if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
 		return c, fmt.Errorf("remote.store.endpoint=%q: want http://HOST:PORT or https://HOST:PORT", config.RedactURL(c.Endpoint))
 	}
-	if u.Path != "" && u.Path != "/" || u.RawQuery != "" || u.User != nil {
+	if (u.Path != "" && u.Path != "/") || u.RawQuery != "" || u.User != nil {
 		return c, fmt.Errorf("remote.store.endpoint=%q: only a scheme, host and port; the bucket goes into the store's URL", config.RedactURL(c.Endpoint))
 	}
 	c.Endpoint = u.Scheme + "://" + u.Host

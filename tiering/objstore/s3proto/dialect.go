@@ -105,10 +105,10 @@ func (d dialect) traits(configured Checksum, storageClass string) objstore.Trait
 		"give each cluster its own prefix, and never start a copy of a broker's disks beside it")
 	const markers = "each deleted segment or bundle leaves a delete marker, which slows listings; " +
 		"add a lifecycle rule that expires noncurrent versions and delete markers"
-	warn(d.versioning == versioningOn || d.versioning == versioningUnreadable && d.versionIDs,
+	warn(d.versioning == versioningOn || (d.versioning == versioningUnreadable && d.versionIDs),
 		"the bucket keeps versions, so retention and deleted topics free no space in it, and "+markers)
 	warn(d.versioning == versioningSuspended, "the bucket's versioning is suspended, but "+markers)
-	warn(configured == ChecksumAuto && (d.checksum == ChecksumNone || d.checksum == ChecksumCRC32C && d.crcIgnored),
+	warn(configured == ChecksumAuto && (d.checksum == ChecksumNone || (d.checksum == ChecksumCRC32C && d.crcIgnored)),
 		"the store verifies no checksum, so damage to an upload is found only when the object is read; "+
 			"use an https:// endpoint, and set remote.store.checksum=none to accept this")
 	warn(configured == ChecksumCRC32C && d.crcIgnored,

@@ -88,7 +88,7 @@ var kmsPattern = regexp.MustCompile(`^KMS\.|\bkms:[A-Z]| KMS `)
 
 func (e ErrorResponse) diagnose() httpstore.Diagnosis {
 	v, known := diagnosisByCode[e.Code]
-	transient := e.Status >= 500 && e.Status != http.StatusNotImplemented || errors.Is(v.Class, objstore.ErrThrottled)
+	transient := (e.Status >= 500 && e.Status != http.StatusNotImplemented) || errors.Is(v.Class, objstore.ErrThrottled)
 	switch {
 	case !transient && kmsPattern.MatchString(e.Code+" "+e.Message):
 		v = httpstore.Diagnosis{Class: objstore.ErrEncryptionKey, Remedy: keyRemedy}

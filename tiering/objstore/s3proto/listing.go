@@ -45,7 +45,7 @@ type listPage struct {
 func checkListing(r *http.Request, resp *http.Response) error {
 	l, _ := r.Context().Value(listingCheckerContextKey{}).(*listingChecker)
 	query := r.URL.Query()
-	if l == nil || resp.StatusCode/100 != 2 || !query.Has("list-type") && !query.Has("uploads") {
+	if l == nil || resp.StatusCode/100 != 2 || (!query.Has("list-type") && !query.Has("uploads")) {
 		return nil
 	}
 	body, err := io.ReadAll(io.LimitReader(resp.Body, httpstore.ListPageBytesMax))

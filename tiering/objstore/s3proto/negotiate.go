@@ -215,7 +215,7 @@ func hasResultPerKey(err error) bool { return errors.As(err, new(*objstore.Delet
 func lacksDeleteObjects(err error) bool {
 	var page httpstore.InvalidResponseError
 	return errors.Is(err, objstore.ErrNotFound) || errors.Is(err, objstore.ErrNoBucket) ||
-		errors.As(err, &page) && page.Status == http.StatusNotFound
+		(errors.As(err, &page) && page.Status == http.StatusNotFound)
 }
 
 // Inspect implements objstore.Inspector.

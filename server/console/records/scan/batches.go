@@ -44,7 +44,7 @@ func batchesOf(answer *kmsg.FetchResponseTopicPartition) (batches []batch, err e
 		if marker, ok, _ := b.Marker(); ok && marker.Type == recordbatch.ControlAbort {
 			delete(aborting, producer)
 		}
-		hidden := b.IsControl() || b.RecordCount() == 0 || b.IsTransactional() && aborting[producer]
+		hidden := b.IsControl() || b.RecordCount() == 0 || (b.IsTransactional() && aborting[producer])
 		batches = append(batches, batch{b, int64(b.BaseOffset()), int64(b.NextOffset()), hidden})
 	}
 }

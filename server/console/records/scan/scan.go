@@ -131,7 +131,7 @@ func (t *Topic) Scan(ctx context.Context, q Query) (Page, error) {
 }
 
 func (s *scanner) budgetSpent() bool {
-	return s.moved && (s.bytes >= s.Bytes || s.Time > 0 && time.Since(s.began) >= s.Time)
+	return s.moved && (s.bytes >= s.Bytes || (s.Time > 0 && time.Since(s.began) >= s.Time))
 }
 
 // offsetsLeft counts the offsets that r has yet to scan.
@@ -152,7 +152,7 @@ func (s *scanner) sortKeyForDirection(n int64) int64 {
 
 // precedes reports whether r's next record may sort before other.
 func (s *scanner) precedes(r *partitionReader, other *rankedRecord) bool {
-	return r.rank < other.rank || r.rank == other.rank && s.sortKeyForDirection(int64(r.Partition-other.Partition)) < 0
+	return r.rank < other.rank || (r.rank == other.rank && s.sortKeyForDirection(int64(r.Partition-other.Partition)) < 0)
 }
 
 func (s *scanner) pageHasRoomFor(r *partitionReader) bool {
