@@ -63,8 +63,11 @@ func (wf *warehouseFlags) checkNames(cmd *cobra.Command, topics []string) error 
 
 // catalogStoreKeys are Iceberg's names for settings of the store.
 var catalogStoreKeys = map[string]string{
-	"s3.endpoint": "remote.store.endpoint", "s3.region": "remote.store.region", "s3.path-style-access": "remote.store.path.style",
-	"s3.access-key-id": "remote.store.access.key.id", "s3.secret-access-key": "remote.store.secret.access.key",
+	"s3.endpoint":          "remote.store.endpoint",
+	"s3.region":            "remote.store.region",
+	"s3.path-style-access": "remote.store.path.style",
+	"s3.access-key-id":     "remote.store.access.key.id",
+	"s3.secret-access-key": "remote.store.secret.access.key",
 }
 
 // catalogKeys are the other keys that the catalog's client reads, beside those that begin with "header.".

@@ -103,7 +103,10 @@ func newRootCommand() *cobra.Command {
 
 func newDocsCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "docs", Short: "Print the last part of docs/commands.md", Hidden: true, Args: usage.ExactArgs(0, "no argument"),
+		Use:    "docs",
+		Short:  "Print the last part of docs/commands.md",
+		Hidden: true,
+		Args:   usage.ExactArgs(0, "no argument"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			_, err := fmt.Fprint(output.Stdout, usage.Reference(cmd.Parent()))
 			return err

@@ -89,8 +89,17 @@ func (wf *warehouseFlags) status(ctx context.Context, w *warehouse.Warehouse, to
 	}
 	summary, err := table.Summarize(ctx)
 	s := &status{
-		Topic: topic, Location: table.Location(), Metadata: summary.MetadataURL, Rows: summary.Rows, BadRecords: summary.Bad, Files: summary.Files,
-		Bytes: summary.Bytes, Snapshots: summary.Snapshots, LastCommit: summary.Committed, Offsets: table.Position().Offsets, Gaps: table.Gaps(),
+		Topic:        topic,
+		Location:     table.Location(),
+		Metadata:     summary.MetadataURL,
+		Rows:         summary.Rows,
+		BadRecords:   summary.Bad,
+		Files:        summary.Files,
+		Bytes:        summary.Bytes,
+		Snapshots:    summary.Snapshots,
+		LastCommit:   summary.Committed,
+		Offsets:      table.Position().Offsets,
+		Gaps:         table.Gaps(),
 		SparkRefuses: table.Layout().SparkRefusals(),
 	}
 	if rolledBack {

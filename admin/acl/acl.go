@@ -13,8 +13,10 @@ import (
 
 // MatchAll is the filter that matches every ACL.
 var MatchAll = access.Filter{
-	ACL:     access.ACL{Resource: access.AnyResource, Pattern: access.AnyPattern, Operation: access.AnyOperation, Permission: access.AnyPermission},
-	AnyName: true, AnyPrincipal: true, AnyHost: true,
+	ACL:          access.ACL{Resource: access.AnyResource, Pattern: access.AnyPattern, Operation: access.AnyOperation, Permission: access.AnyPermission},
+	AnyName:      true,
+	AnyPrincipal: true,
+	AnyHost:      true,
 }
 
 func WireFilter(f access.Filter) kmsg.DeleteACLsRequestFilter {
@@ -25,9 +27,13 @@ func WireFilter(f access.Filter) kmsg.DeleteACLsRequestFilter {
 		return &s
 	}
 	return kmsg.DeleteACLsRequestFilter{
-		ResourceType: kmsg.ACLResourceType(f.Resource), ResourcePatternType: kmsg.ACLResourcePatternType(f.Pattern),
-		ResourceName: text(f.Name, f.AnyName), Principal: text(f.Principal, f.AnyPrincipal), Host: text(f.Host, f.AnyHost),
-		Operation: kmsg.ACLOperation(f.Operation), PermissionType: kmsg.ACLPermissionType(f.Permission),
+		ResourceType:        kmsg.ACLResourceType(f.Resource),
+		ResourcePatternType: kmsg.ACLResourcePatternType(f.Pattern),
+		ResourceName:        text(f.Name, f.AnyName),
+		Principal:           text(f.Principal, f.AnyPrincipal),
+		Host:                text(f.Host, f.AnyHost),
+		Operation:           kmsg.ACLOperation(f.Operation),
+		PermissionType:      kmsg.ACLPermissionType(f.Permission),
 	}
 }
 
@@ -77,8 +83,13 @@ func List(ctx context.Context, c *client.Flags) (rows []Row, err error) {
 func Describe(ctx context.Context, conn *client.Connection, filter access.Filter) (found []access.ACL, _ error) {
 	f := WireFilter(filter)
 	req := kmsg.DescribeACLsRequest{
-		ResourceType: f.ResourceType, ResourceName: f.ResourceName, ResourcePatternType: f.ResourcePatternType,
-		Principal: f.Principal, Host: f.Host, Operation: f.Operation, PermissionType: f.PermissionType,
+		ResourceType:        f.ResourceType,
+		ResourceName:        f.ResourceName,
+		ResourcePatternType: f.ResourcePatternType,
+		Principal:           f.Principal,
+		Host:                f.Host,
+		Operation:           f.Operation,
+		PermissionType:      f.PermissionType,
 	}
 	resp, err := req.RequestWith(ctx, conn)
 	if err != nil {
@@ -87,8 +98,13 @@ func Describe(ctx context.Context, conn *client.Connection, filter access.Filter
 	for _, r := range resp.Resources {
 		for _, a := range r.ACLs {
 			found = append(found, access.ACL{
-				Resource: access.ResourceType(r.ResourceType), Pattern: access.PatternType(r.ResourcePatternType), Name: r.ResourceName,
-				Principal: a.Principal, Host: a.Host, Operation: access.Operation(a.Operation), Permission: access.Permission(a.PermissionType),
+				Resource:   access.ResourceType(r.ResourceType),
+				Pattern:    access.PatternType(r.ResourcePatternType),
+				Name:       r.ResourceName,
+				Principal:  a.Principal,
+				Host:       a.Host,
+				Operation:  access.Operation(a.Operation),
+				Permission: access.Permission(a.PermissionType),
 			})
 		}
 	}

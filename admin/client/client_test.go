@@ -10,14 +10,20 @@ import (
 
 func TestAdminAddressOfARemoteBroker(t *testing.T) {
 	for listeners, want := range map[string]string{
-		"http://0.0.0.0:7": "http://far:7", "http://[::]:7": "http://far:7", "http://:7": "http://far:7", "http://localhost:7,http://other:8/": "http://other:8",
+		"http://0.0.0.0:7":                   "http://far:7",
+		"http://[::]:7":                      "http://far:7",
+		"http://:7":                          "http://far:7",
+		"http://localhost:7,http://other:8/": "http://other:8",
 	} {
 		got, err := chooseAdminListener(listeners, "far", false)
 		require.NoError(t, err)
 		require.Equal(t, want, got)
 	}
 	for listeners, want := range map[string]string{
-		"": "no admin listener", "http://localhost:7": "loopback only", "http://[::1]:7": "loopback only", "http://far:0": "does not report the port",
+		"":                   "no admin listener",
+		"http://localhost:7": "loopback only",
+		"http://[::1]:7":     "loopback only",
+		"http://far:0":       "does not report the port",
 	} {
 		_, err := chooseAdminListener(listeners, "far", false)
 		require.ErrorContains(t, err, want)

@@ -22,8 +22,12 @@ type Dialer func(ctx context.Context, address string) (net.Conn, error)
 // through dial. It opens no socket by itself, asks no admin listener and prints no notes.
 func FlagsWithDialer(dial Dialer, bootstrap string, timeout time.Duration) *Flags {
 	return &Flags{
-		Bootstrap: bootstrap, Seeds: []string{bootstrap}, Output: "text", Timeout: timeout, Stderr: io.Discard,
-		security: clientauth.Config{Dial: dial, ClientID: defaultClientID},
+		Bootstrap: bootstrap,
+		Seeds:     []string{bootstrap},
+		Output:    "text",
+		Timeout:   timeout,
+		Stderr:    io.Discard,
+		security:  clientauth.Config{Dial: dial, ClientID: defaultClientID},
 	}
 }
 

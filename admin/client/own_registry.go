@@ -58,7 +58,10 @@ func (t registryTunnel) RoundTrip(r *http.Request) (_ *http.Response, err error)
 		return nil, err
 	}
 	return &http.Response{
-		StatusCode: answer.Status, Header: http.Header{"Content-Type": {rest.ContentType}}, Body: io.NopCloser(bytes.NewReader(answer.Body)), Request: r,
+		StatusCode: answer.Status,
+		Header:     http.Header{"Content-Type": {rest.ContentType}},
+		Body:       io.NopCloser(bytes.NewReader(answer.Body)),
+		Request:    r,
 	}, nil
 }
 

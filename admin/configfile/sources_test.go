@@ -134,7 +134,9 @@ func TestEnvironment(t *testing.T) {
 		}
 	}
 	for variable, meant := range map[string]string{
-		"LISTENER=x": "listeners", "LOG_RETENSION_HOUR=1": "log.retention.hours", "RETENTION_MS=1": "log.retention.ms",
+		"LISTENER=x":           "listeners",
+		"LOG_RETENSION_HOUR=1": "log.retention.hours",
+		"RETENTION_MS=1":       "log.retention.ms",
 	} {
 		_, _, err := parse(variable)
 		require.ErrorContains(t, err, meant)

@@ -11,7 +11,11 @@ import (
 func lagging(topic string, lags ...int64) (g Group) {
 	for p, lag := range lags {
 		g.Offsets = append(g.Offsets, Offset{
-			Topic: topic, Partition: int32(p), Committed: output.IntOf(1000 - lag), LogEnd: output.IntOf(1000), Lag: output.IntOf(lag),
+			Topic:     topic,
+			Partition: int32(p),
+			Committed: output.IntOf(1000 - lag),
+			LogEnd:    output.IntOf(1000),
+			Lag:       output.IntOf(lag),
 		})
 	}
 	return g

@@ -190,8 +190,14 @@ func describeEach(ctx context.Context, conn *client.Connection, names []string) 
 
 func classicGroup(g kadm.DescribedGroup) Group {
 	d := Group{
-		Group: g.Group, Type: "classic", State: g.State, ProtocolType: g.ProtocolType, Assignor: g.Protocol,
-		Coordinator: Coordinator{g.Coordinator.NodeID, g.Coordinator.Host, g.Coordinator.Port}, Members: []Member{}, Offsets: []Offset{},
+		Group:        g.Group,
+		Type:         "classic",
+		State:        g.State,
+		ProtocolType: g.ProtocolType,
+		Assignor:     g.Protocol,
+		Coordinator:  Coordinator{g.Coordinator.NodeID, g.Coordinator.Host, g.Coordinator.Port},
+		Members:      []Member{},
+		Offsets:      []Offset{},
 	}
 	for _, m := range g.Members {
 		set := kadm.TopicsSet{}
@@ -207,9 +213,16 @@ func classicGroup(g kadm.DescribedGroup) Group {
 
 func consumerGroup(g kadm.DescribedConsumerGroup) Group {
 	d := Group{
-		Group: g.Group, Type: "consumer", State: g.State, ProtocolType: "consumer", Assignor: g.AssignorName,
-		Epoch: &g.Epoch, AssignmentEpoch: &g.AssignmentEpoch,
-		Coordinator: Coordinator{g.Coordinator.NodeID, g.Coordinator.Host, g.Coordinator.Port}, Members: []Member{}, Offsets: []Offset{},
+		Group:           g.Group,
+		Type:            "consumer",
+		State:           g.State,
+		ProtocolType:    "consumer",
+		Assignor:        g.AssignorName,
+		Epoch:           &g.Epoch,
+		AssignmentEpoch: &g.AssignmentEpoch,
+		Coordinator:     Coordinator{g.Coordinator.NodeID, g.Coordinator.Host, g.Coordinator.Port},
+		Members:         []Member{},
+		Offsets:         []Offset{},
 	}
 	for _, m := range g.Members {
 		d.Members = append(d.Members, Member{m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, &m.MemberEpoch, assignment(m.Assignment), assignment(m.TargetAssignment), nil})

@@ -256,9 +256,12 @@ func parseHeader(line string) *tableHeader {
 			return -1
 		}
 		h := &tableHeader{
-			separator: separator, width: len(cells), group: column("group", "groupid", "groupname", "consumergroup", "consumergroupid"),
-			topic: column("topic", "topicname"), partition: column("partition", "partitionid"),
-			offset: column("newoffset", "targetoffset", "offset", "currentoffset", "committedoffset", "committed"),
+			separator: separator,
+			width:     len(cells),
+			group:     column("group", "groupid", "groupname", "consumergroup", "consumergroupid"),
+			topic:     column("topic", "topicname"),
+			partition: column("partition", "partitionid"),
+			offset:    column("newoffset", "targetoffset", "offset", "currentoffset", "committedoffset", "committed"),
 		}
 		if min(h.topic, h.partition, h.offset) >= 0 {
 			return h

@@ -48,9 +48,16 @@ func describeShareGroups(ctx context.Context, conn *client.Connection, described
 
 func shareGroup(g kadm.DescribedShareGroup) Group {
 	d := Group{
-		Group: g.GroupID, Type: "share", State: g.GroupState, ProtocolType: "share", Assignor: g.Assignor,
-		Epoch: &g.GroupEpoch, AssignmentEpoch: &g.AssignmentEpoch,
-		Coordinator: Coordinator{g.Coordinator.NodeID, g.Coordinator.Host, g.Coordinator.Port}, Members: []Member{}, Offsets: []Offset{},
+		Group:           g.GroupID,
+		Type:            "share",
+		State:           g.GroupState,
+		ProtocolType:    "share",
+		Assignor:        g.Assignor,
+		Epoch:           &g.GroupEpoch,
+		AssignmentEpoch: &g.AssignmentEpoch,
+		Coordinator:     Coordinator{g.Coordinator.NodeID, g.Coordinator.Host, g.Coordinator.Port},
+		Members:         []Member{},
+		Offsets:         []Offset{},
 	}
 	for _, m := range g.Members {
 		d.Members = append(d.Members, Member{MemberID: m.MemberID, ClientID: m.ClientID, Host: m.ClientHost, Epoch: &m.MemberEpoch, Assignment: assignment(m.Assignment)})

@@ -69,8 +69,16 @@ func describeStreamsGroups(ctx context.Context, conn *client.Connection, describ
 // streamsGroup converts a Streams group description. A member's assignment is the input partitions of its active tasks.
 func streamsGroup(g kmsg.StreamsGroupDescribeResponseGroup, at Coordinator) Group {
 	d := Group{
-		Group: g.Group, Type: "streams", State: g.State, ProtocolType: "streams", Assignor: *cmp.Or(g.AssignorName, new(string)),
-		Epoch: &g.Epoch, AssignmentEpoch: &g.AssignmentEpoch, Coordinator: at, Members: []Member{}, Offsets: []Offset{},
+		Group:           g.Group,
+		Type:            "streams",
+		State:           g.State,
+		ProtocolType:    "streams",
+		Assignor:        *cmp.Or(g.AssignorName, new(string)),
+		Epoch:           &g.Epoch,
+		AssignmentEpoch: &g.AssignmentEpoch,
+		Coordinator:     at,
+		Members:         []Member{},
+		Offsets:         []Offset{},
 	}
 	inputs := map[string][]string{}
 	for _, s := range cmp.Or(g.Topology, &kmsg.StreamsGroupDescribeResponseGroupTopology{}).Subtopologies {
@@ -90,9 +98,14 @@ func streamsGroup(g kmsg.StreamsGroupDescribeResponseGroup, at Coordinator) Grou
 	}
 	for _, m := range g.Members {
 		d.Members = append(d.Members, Member{
-			MemberID: m.MemberID, InstanceID: m.InstanceID, ClientID: m.ClientID, Host: m.ClientHost, Epoch: &m.MemberEpoch,
-			Assignment: partitions(m.Assignment.ActiveTasks), TargetAssignment: partitions(m.TargetAssignment.ActiveTasks),
-			Tasks: &StreamsTasks{m.ProcessID, taskNames(m.Assignment.ActiveTasks), taskNames(slices.Concat(m.Assignment.StandbyTasks, m.Assignment.WarmupTasks))},
+			MemberID:         m.MemberID,
+			InstanceID:       m.InstanceID,
+			ClientID:         m.ClientID,
+			Host:             m.ClientHost,
+			Epoch:            &m.MemberEpoch,
+			Assignment:       partitions(m.Assignment.ActiveTasks),
+			TargetAssignment: partitions(m.TargetAssignment.ActiveTasks),
+			Tasks:            &StreamsTasks{m.ProcessID, taskNames(m.Assignment.ActiveTasks), taskNames(slices.Concat(m.Assignment.StandbyTasks, m.Assignment.WarmupTasks))},
 		})
 	}
 	return d

@@ -9,8 +9,15 @@ import (
 
 func TestNamesStayOnTheirLine(t *testing.T) {
 	for in, want := range map[string]string{
-		"billing": "billing", "a b/ü": "a b/ü", `say "x"`: `say "x"`, "": "",
-		"a\tb": `"a\tb"`, "a\nb": `"a\nb"`, "\x1b[31mred": `"\x1b[31mred"`, "\xff\xfe": `"\xff\xfe"`, "a\u202eb": `"a\u202eb"`,
+		"billing":     "billing",
+		"a b/ü":       "a b/ü",
+		`say "x"`:     `say "x"`,
+		"":            "",
+		"a\tb":        `"a\tb"`,
+		"a\nb":        `"a\nb"`,
+		"\x1b[31mred": `"\x1b[31mred"`,
+		"\xff\xfe":    `"\xff\xfe"`,
+		"a\u202eb":    `"a\u202eb"`,
 	} {
 		require.Equal(t, want, SafeName(in))
 	}

@@ -25,8 +25,12 @@ func WhyNoCostEstimate(storeURL string) string {
 }
 
 var costLabels = map[string]string{
-	billing.Storage: "storage", billing.Put: "PUT, POST requests", billing.List: "LIST requests",
-	billing.Get: "GET, HEAD requests", billing.Delete: "DELETE requests", billing.Download: "downloads",
+	billing.Storage:  "storage",
+	billing.Put:      "PUT, POST requests",
+	billing.List:     "LIST requests",
+	billing.Get:      "GET, HEAD requests",
+	billing.Delete:   "DELETE requests",
+	billing.Download: "downloads",
 }
 
 // Bill is a cost estimate, formatted for display.

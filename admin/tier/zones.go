@@ -16,8 +16,11 @@ import (
 )
 
 var causeLabels = map[string]string{
-	"produce": "producers in another zone", "consume": "consumers in another zone", "replication": "leaders to followers",
-	"forward": "bucket topics, to their leaders", billing.UnknownCause: "clients without a zone",
+	"produce":            "producers in another zone",
+	"consume":            "consumers in another zone",
+	"replication":        "leaders to followers",
+	"forward":            "bucket topics, to their leaders",
+	billing.UnknownCause: "clients without a zone",
 }
 
 var storeBypassReasons = map[string]string{

@@ -63,9 +63,13 @@ func List(ctx context.Context, c *client.Flags, withSizes bool) (l Listing, err 
 	})
 	for _, t := range topics.Sorted() {
 		row := Summary{
-			ID: IDText(t.ID), Internal: t.IsInternal, Partitions: len(t.Partitions), Topic: t.Topic, ReplicationFactor: len(t.Partitions[0].Replicas),
-			LocalBytes:  output.OptionalInt{N: local[t.Topic], OK: withSizes && l.LocalErr == nil},
-			RemoteBytes: output.OptionalInt{N: remote[t.Topic], OK: withSizes && l.RemoteErr == nil},
+			ID:                IDText(t.ID),
+			Internal:          t.IsInternal,
+			Partitions:        len(t.Partitions),
+			Topic:             t.Topic,
+			ReplicationFactor: len(t.Partitions[0].Replicas),
+			LocalBytes:        output.OptionalInt{N: local[t.Topic], OK: withSizes && l.LocalErr == nil},
+			RemoteBytes:       output.OptionalInt{N: remote[t.Topic], OK: withSizes && l.RemoteErr == nil},
 		}
 		for _, p := range t.Partitions {
 			if p.Leader < 0 {

@@ -150,8 +150,13 @@ func (f PartitionFilter) Hanging(ctx context.Context, conn *client.Connection) (
 	for _, t := range open {
 		if t.Hanging() {
 			rows = append(rows, HangingTxn{
-				TopicPartition: TopicPartition{t.Topic, t.Partition}, StartOffset: t.CurrentTxnStartOffset, ProducerID: t.ProducerID,
-				ProducerEpoch: t.ProducerEpoch, CoordinatorEpoch: t.CoordinatorEpoch, LastTimestamp: t.LastTimestamp, ID: t.Owner.TxnID,
+				TopicPartition:   TopicPartition{t.Topic, t.Partition},
+				StartOffset:      t.CurrentTxnStartOffset,
+				ProducerID:       t.ProducerID,
+				ProducerEpoch:    t.ProducerEpoch,
+				CoordinatorEpoch: t.CoordinatorEpoch,
+				LastTimestamp:    t.LastTimestamp,
+				ID:               t.Owner.TxnID,
 			})
 		}
 	}

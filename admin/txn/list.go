@@ -33,8 +33,13 @@ type TopicPartition struct {
 
 func RowOf(d kadm.DescribedTransaction) Row {
 	row := Row{
-		ID: d.TxnID, State: d.State, Coordinator: d.Coordinator, ProducerID: d.ProducerID, ProducerEpoch: d.ProducerEpoch,
-		TimeoutMs: d.TimeoutMillis, Partitions: []TopicPartition{},
+		ID:            d.TxnID,
+		State:         d.State,
+		Coordinator:   d.Coordinator,
+		ProducerID:    d.ProducerID,
+		ProducerEpoch: d.ProducerEpoch,
+		TimeoutMs:     d.TimeoutMillis,
+		Partitions:    []TopicPartition{},
 	}
 	if d.StartTimestamp >= 0 && slices.Contains(OpenStates, d.State) {
 		row.StartTimeMs, row.DurationMs = output.IntOf(d.StartTimestamp), output.IntOf(max(0, time.Now().UnixMilli()-d.StartTimestamp))

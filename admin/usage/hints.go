@@ -83,11 +83,22 @@ func unknownCommand(parent *cobra.Command, name string) error {
 
 // kafkaFlags maps flags of Apache Kafka's tools and of rpk to their equivalents here.
 var kafkaFlags = map[string]string{
-	"from-beginning": "offset beginning", "max-messages": "count", "broker-list": "bootstrap-server",
-	"consumer.config": "command-config", "producer.config": "command-config",
-	"to-earliest": "to earliest", "to-latest": "to latest", "to-offset": "to",
-	"duration-filter": "older-than", "max-transaction-timeout": "older-than", "transactional-id-pattern": "pattern", "json": "output json",
-	"brokers": "bootstrap-server", "num": "count", "replicas": "replication-factor", "topic-config": "config",
+	"from-beginning":           "offset beginning",
+	"max-messages":             "count",
+	"broker-list":              "bootstrap-server",
+	"consumer.config":          "command-config",
+	"producer.config":          "command-config",
+	"to-earliest":              "to earliest",
+	"to-latest":                "to latest",
+	"to-offset":                "to",
+	"duration-filter":          "older-than",
+	"max-transaction-timeout":  "older-than",
+	"transactional-id-pattern": "pattern",
+	"json":                     "output json",
+	"brokers":                  "bootstrap-server",
+	"num":                      "count",
+	"replicas":                 "replication-factor",
+	"topic-config":             "config",
 }
 
 // ExplainFlagError turns a flag error into a usage error with a hint. Root commands pass it to cobra's SetFlagErrorFunc.

@@ -10,8 +10,17 @@ import (
 
 func TestAges(t *testing.T) {
 	for in, want := range map[string]time.Duration{
-		"90m": 90 * time.Minute, "36h": 36 * time.Hour, "7d": 168 * time.Hour, "0s": 0, "0d": 0, "1h30m": 90 * time.Minute,
-		"PT1H": time.Hour, "P7D": 168 * time.Hour, "P1DT12H": 36 * time.Hour, "pt90m": 90 * time.Minute, "PT1H2M3S": time.Hour + 2*time.Minute + 3*time.Second,
+		"90m":      90 * time.Minute,
+		"36h":      36 * time.Hour,
+		"7d":       168 * time.Hour,
+		"0s":       0,
+		"0d":       0,
+		"1h30m":    90 * time.Minute,
+		"PT1H":     time.Hour,
+		"P7D":      168 * time.Hour,
+		"P1DT12H":  36 * time.Hour,
+		"pt90m":    90 * time.Minute,
+		"PT1H2M3S": time.Hour + 2*time.Minute + 3*time.Second,
 	} {
 		got, err := ParseAge(in)
 		require.NoError(t, err, in)
@@ -26,8 +35,15 @@ func TestAges(t *testing.T) {
 func TestClosestWord(t *testing.T) {
 	names := []string{"list", "describe", "delete", "delete-offsets", "reset-offsets"}
 	for in, want := range map[string]string{
-		"descripe": "describe", "desc": "describe", "lits": "list", "reset": "reset-offsets", "delete-offset": "delete-offsets", "delet": "delete",
-		"create": "", "x": "", "": "",
+		"descripe":      "describe",
+		"desc":          "describe",
+		"lits":          "list",
+		"reset":         "reset-offsets",
+		"delete-offset": "delete-offsets",
+		"delet":         "delete",
+		"create":        "",
+		"x":             "",
+		"":              "",
 	} {
 		require.Equal(t, want, closestMatch(in, names), in)
 	}

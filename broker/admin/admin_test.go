@@ -45,9 +45,14 @@ func TestPaths(t *testing.T) {
 	reg := prometheus.NewRegistry()
 	reg.MustRegister(prometheus.NewCounter(prometheus.CounterOpts{Name: "strandline_test_total", Help: "x"}))
 	ready := Readiness{Reasons: []string{"log recovery"}, Tier: "ok"}
-	a := start(t, Config{Ready: func() Readiness { return ready }, Metrics: reg, Handlers: map[string]http.Handler{
-		"/tier/status": http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { WriteJSON(w, 200, map[string]int{"a": 1}) }),
-	}, Profiles: http.HandlerFunc(pprof.Index)})
+	a := start(t, Config{
+		Ready:   func() Readiness { return ready },
+		Metrics: reg,
+		Handlers: map[string]http.Handler{
+			"/tier/status": http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { WriteJSON(w, 200, map[string]int{"a": 1}) }),
+		},
+		Profiles: http.HandlerFunc(pprof.Index),
+	})
 	for path, want := range map[string]struct {
 		status int
 		body   string

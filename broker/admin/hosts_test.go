@@ -49,8 +49,10 @@ func TestHostIsCheckedOnEveryPathButTheProbes(t *testing.T) {
 	}
 	handler := http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})
 	cfg := Config{
-		Hosts: Hosts{"ui.example"}, Console: handler, Handlers: map[string]http.Handler{"/tier/status": handler},
-		Ready: func() Readiness { return Readiness{Ready: true} },
+		Hosts:    Hosts{"ui.example"},
+		Console:  handler,
+		Handlers: map[string]http.Handler{"/tier/status": handler},
+		Ready:    func() Readiness { return Readiness{Ready: true} },
 	}
 	cfg.Profiles = handler
 	open := start(t, cfg)

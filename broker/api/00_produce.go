@@ -243,8 +243,13 @@ func (h *Handler) appendToPartition(p *produceState, topic *image.Topic, records
 	var header [recordbatch.HeaderBytes]byte
 	copy(header[:], records)
 	res, ack, err := replica.Append(partition.AppendRequest{
-		Records: records, MessageSet: set, CurrentLeaderEpoch: cluster.NoLeaderEpoch,
-		RequiredAcks: p.req.Acks, Origin: partition.FromClient, Guard: guard, Forwarded: forwarded,
+		Records:            records,
+		MessageSet:         set,
+		CurrentLeaderEpoch: cluster.NoLeaderEpoch,
+		RequiredAcks:       p.req.Acks,
+		Origin:             partition.FromClient,
+		Guard:              guard,
+		Forwarded:          forwarded,
 	})
 	if err != nil {
 		if isDiskFullError(err) {
@@ -287,7 +292,9 @@ func (p *produceState) checkRecordFormat(records []byte) (legacyMessageSet bool,
 func (p *produceState) hasValidAcks() bool { return p.req.Acks >= -1 && p.req.Acks <= 1 }
 
 var logStartRequest = partition.ListOffsetRequest{
-	Timestamp: partition.EarliestTimestamp, Replica: cluster.NoBroker, CurrentLeaderEpoch: cluster.NoLeaderEpoch,
+	Timestamp:          partition.EarliestTimestamp,
+	Replica:            cluster.NoBroker,
+	CurrentLeaderEpoch: cluster.NoLeaderEpoch,
 }
 
 // errorCarriesLogStart reports whether this error response carries the log start offset.

@@ -64,7 +64,9 @@ func (p *produceState) prepareForward(topic *image.Topic, at partitionAck, recor
 	}
 	p.outbound.places = append(p.outbound.places, at)
 	p.outbound.batches = append(p.outbound.batches, forward.Batch{
-		TP: cluster.TopicPartition{Topic: topic.ID, Partition: result.Partition}, Records: prepared.Records, Forwarded: partition.Forwarded{Arrival: prepared.Arrival},
+		TP:        cluster.TopicPartition{Topic: topic.ID, Partition: result.Partition},
+		Records:   prepared.Records,
+		Forwarded: partition.Forwarded{Arrival: prepared.Arrival},
 	})
 }
 
@@ -168,8 +170,11 @@ func (s *forwardSession) Append(ctx context.Context, receiver cluster.BrokerID, 
 	img := s.h.cfg.Cluster.Image()
 	p := &produceState{h: s.h, call: call{Conn: &s.conn, Request: wire.Request{Version: w.Version}}, inbound: &inboundProduce{receiver, w.Batches}}
 	p.req = kmsg.ProduceRequest{
-		Version: w.Version, Acks: w.Acks, TimeoutMillis: int32(w.Timeout / time.Millisecond), TransactionID: w.TransactionalID,
-		Topics: make([]kmsg.ProduceRequestTopic, len(w.Batches)),
+		Version:       w.Version,
+		Acks:          w.Acks,
+		TimeoutMillis: int32(w.Timeout / time.Millisecond),
+		TransactionID: w.TransactionalID,
+		Topics:        make([]kmsg.ProduceRequestTopic, len(w.Batches)),
 	}
 	for i, b := range w.Batches {
 		p.req.Topics[i] = kmsg.ProduceRequestTopic{TopicID: b.TP.Topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: b.TP.Partition, Records: b.Records}}}
@@ -197,7 +202,11 @@ func (s *forwardSession) Append(ctx context.Context, receiver cluster.BrokerID, 
 		for _, t := range p.resp.Topics {
 			r := t.Partitions[0]
 			results = append(results, forward.Result{
-				Code: r.ErrorCode, Message: r.ErrorMessage, BaseOffset: r.BaseOffset, LogAppendTime: r.LogAppendTime, LogStartOffset: r.LogStartOffset,
+				Code:           r.ErrorCode,
+				Message:        r.ErrorMessage,
+				BaseOffset:     r.BaseOffset,
+				LogAppendTime:  r.LogAppendTime,
+				LogStartOffset: r.LogStartOffset,
 			})
 		}
 		return results

@@ -97,10 +97,14 @@ func (p *produceState) collectTxnBatches(img *image.Image) (batches []*txnBatch)
 			if checkSingleBatch(records, p.req.Version).code != codeNone || !records.IsTransactional() || p.shouldForward(img, topic, index) {
 				continue
 			}
-			b := &txnBatch{topic: topic, partition: index, write: producerstate.TxnWrite{
-				ProducerID: records.ProducerID(), ProducerEpoch: records.ProducerEpoch(),
-				Sequence: max(records.BaseSequence(), 0), Adds: p.req.Version >= produceAddsPartitionsVersion,
-			}}
+			b := &txnBatch{
+				topic:     topic,
+				partition: index,
+				write: producerstate.TxnWrite{
+					ProducerID: records.ProducerID(), ProducerEpoch: records.ProducerEpoch(),
+					Sequence: max(records.BaseSequence(), 0), Adds: p.req.Version >= produceAddsPartitionsVersion,
+				},
+			}
 			p.txn[cluster.TopicPartition{Topic: topic.ID, Partition: index}] = b
 			batches = append(batches, b)
 		}

@@ -187,8 +187,11 @@ func requestedPartitionCount(req *kmsg.FetchRequest) int {
 
 func (f *fetchState) partitionRequest(t *kmsg.FetchRequestTopic, p *kmsg.FetchRequestTopicPartition) fetchsession.PartitionRequest {
 	a := fetchsession.PartitionRequest{
-		Key: fetchsession.Key{Name: t.Topic, Partition: p.Partition}, Offset: cluster.Offset(p.FetchOffset), MaxBytes: p.PartitionMaxBytes,
-		CurrentLeaderEpoch: cluster.LeaderEpoch(p.CurrentLeaderEpoch), LastFetchedEpoch: cluster.LeaderEpoch(p.LastFetchedEpoch),
+		Key:                fetchsession.Key{Name: t.Topic, Partition: p.Partition},
+		Offset:             cluster.Offset(p.FetchOffset),
+		MaxBytes:           p.PartitionMaxBytes,
+		CurrentLeaderEpoch: cluster.LeaderEpoch(p.CurrentLeaderEpoch),
+		LastFetchedEpoch:   cluster.LeaderEpoch(p.LastFetchedEpoch),
 	}
 	if f.req.Version >= 13 {
 		a.ID, a.Name = cluster.TopicID(t.TopicID), ""
@@ -197,10 +200,19 @@ func (f *fetchState) partitionRequest(t *kmsg.FetchRequestTopic, p *kmsg.FetchRe
 }
 
 func (f *fetchState) addPartition(a *fetchsession.PartitionRequest, replica cluster.BrokerID, topic *image.Topic, code int16) {
-	f.parts = append(f.parts, fetchPartition{key: a.Key, maxBytes: max(int(a.MaxBytes), 0), code: code, read: partition.ReadRequest{
-		Offset: a.Offset, ReadCommitted: f.req.IsolationLevel == 1, CurrentLeaderEpoch: a.CurrentLeaderEpoch,
-		LastFetchedEpoch: a.LastFetchedEpoch, Replica: cluster.NoBroker, AnyReplica: f.req.Version >= 11 || replica == debuggingReplica,
-	}})
+	f.parts = append(f.parts, fetchPartition{
+		key:      a.Key,
+		maxBytes: max(int(a.MaxBytes), 0),
+		code:     code,
+		read: partition.ReadRequest{
+			Offset:             a.Offset,
+			ReadCommitted:      f.req.IsolationLevel == 1,
+			CurrentLeaderEpoch: a.CurrentLeaderEpoch,
+			LastFetchedEpoch:   a.LastFetchedEpoch,
+			Replica:            cluster.NoBroker,
+			AnyReplica:         f.req.Version >= 11 || replica == debuggingReplica,
+		},
+	})
 	if code == codeNone {
 		f.findReplica(&f.parts[len(f.parts)-1], topic, replica)
 	}

@@ -94,8 +94,11 @@ func (f *fetchState) fillSession(add func(fetchsession.PartitionRequest, string,
 			topic = t.Name
 		}
 		add(fetchsession.PartitionRequest{
-			Key: p.key, Offset: p.read.Offset, MaxBytes: int32(p.maxBytes),
-			CurrentLeaderEpoch: p.read.CurrentLeaderEpoch, LastFetchedEpoch: p.read.LastFetchedEpoch,
+			Key:                p.key,
+			Offset:             p.read.Offset,
+			MaxBytes:           int32(p.maxBytes),
+			CurrentLeaderEpoch: p.read.CurrentLeaderEpoch,
+			LastFetchedEpoch:   p.read.LastFetchedEpoch,
 		}, topic, p.sessionResult())
 	}
 }
@@ -104,7 +107,11 @@ func (f *fetchState) fillSession(add func(fetchsession.PartitionRequest, string,
 func (p *fetchPartition) sessionResult() fetchsession.PartitionResult {
 	r := &p.result
 	return fetchsession.PartitionResult{
-		HighWatermark: r.HighWatermark, LastStableOffset: r.LastStableOffset, LogStartOffset: r.LogStartOffset,
-		Data: r.Bytes > 0 || p.redirect != nil, Failed: p.code != codeNone || !p.hasOffsets, Diverging: r.Diverging != nil,
+		HighWatermark:    r.HighWatermark,
+		LastStableOffset: r.LastStableOffset,
+		LogStartOffset:   r.LogStartOffset,
+		Data:             r.Bytes > 0 || p.redirect != nil,
+		Failed:           p.code != codeNone || !p.hasOffsets,
+		Diverging:        r.Diverging != nil,
 	}
 }

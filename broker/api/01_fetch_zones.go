@@ -82,7 +82,9 @@ func checkPositionsWithLeaders(ctx context.Context, f *fetchState) {
 				epoch = p.image.LeaderEpoch // the current epoch ends at the leader's log end
 			}
 			queueEpochLookupForLeader(&asks, f.h.cfg.Broker.NodeID, p.topic, &ends[i], kmsg.OffsetForLeaderEpochRequestTopicPartition{
-				Partition: p.key.Partition, CurrentLeaderEpoch: int32(p.image.LeaderEpoch), LeaderEpoch: int32(epoch),
+				Partition:          p.key.Partition,
+				CurrentLeaderEpoch: int32(p.image.LeaderEpoch),
+				LeaderEpoch:        int32(epoch),
 			})
 		}
 	}

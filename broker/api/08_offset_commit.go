@@ -77,8 +77,12 @@ const offsetRetentionMaxMs = 100 * 365 * 24 * 3600 * 1000
 
 func toCommitPartition(topic *image.Topic, p *kmsg.OffsetCommitRequestTopicPartition) group.CommitPartition {
 	c := group.CommitPartition{
-		Topic: topic.Name, TopicID: topic.ID, Partition: p.Partition, Offset: cluster.Offset(p.Offset),
-		LeaderEpoch: cluster.LeaderEpoch(p.LeaderEpoch), Metadata: stringOrEmpty(p.Metadata),
+		Topic:       topic.Name,
+		TopicID:     topic.ID,
+		Partition:   p.Partition,
+		Offset:      cluster.Offset(p.Offset),
+		LeaderEpoch: cluster.LeaderEpoch(p.LeaderEpoch),
+		Metadata:    stringOrEmpty(p.Metadata),
 	}
 	if c.LeaderEpoch < 0 {
 		c.LeaderEpoch = cluster.NoLeaderEpoch

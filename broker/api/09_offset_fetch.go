@@ -52,7 +52,11 @@ func (h *Handler) offsetFetch(ctx context.Context, c call, req *kmsg.OffsetFetch
 		t.Topic = g.Topics[i].Topic
 		for _, p := range g.Topics[i].Partitions {
 			t.Partitions = append(t.Partitions, kmsg.OffsetFetchResponseTopicPartition{
-				Partition: p.Partition, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: p.Metadata, ErrorCode: p.ErrorCode,
+				Partition:   p.Partition,
+				Offset:      p.Offset,
+				LeaderEpoch: p.LeaderEpoch,
+				Metadata:    p.Metadata,
+				ErrorCode:   p.ErrorCode,
 			})
 		}
 		resp.Topics = append(resp.Topics, t)
@@ -69,7 +73,10 @@ func (h *Handler) fetchGroupOffsets(
 		return answer
 	}
 	req := group.OffsetFetchRequest{
-		MemberID: stringOrEmpty(asked.MemberID), MemberEpoch: asked.MemberEpoch, RequireStable: requireStable, All: asked.Topics == nil,
+		MemberID:      stringOrEmpty(asked.MemberID),
+		MemberEpoch:   asked.MemberEpoch,
+		RequireStable: requireStable,
+		All:           asked.Topics == nil,
 	}
 	if version < 9 {
 		req.MemberEpoch = -1
@@ -176,12 +183,20 @@ func offsetFetchErrorTopics(asked []kmsg.OffsetFetchRequestGroupTopic, code int1
 
 func noCommittedOffset(partition int32, code int16) kmsg.OffsetFetchResponseGroupTopicPartition {
 	return kmsg.OffsetFetchResponseGroupTopicPartition{
-		Partition: partition, Offset: int64(cluster.NoOffset), LeaderEpoch: int32(cluster.NoLeaderEpoch), Metadata: kmsg.StringPtr(""), ErrorCode: code,
+		Partition:   partition,
+		Offset:      int64(cluster.NoOffset),
+		LeaderEpoch: int32(cluster.NoLeaderEpoch),
+		Metadata:    kmsg.StringPtr(""),
+		ErrorCode:   code,
 	}
 }
 
 func toOffsetFetchPartition(o group.FetchedOffset) kmsg.OffsetFetchResponseGroupTopicPartition {
 	return kmsg.OffsetFetchResponseGroupTopicPartition{
-		Partition: o.Partition, Offset: int64(o.Offset), LeaderEpoch: int32(o.LeaderEpoch), Metadata: &o.Metadata, ErrorCode: codeOf(o.Err),
+		Partition:   o.Partition,
+		Offset:      int64(o.Offset),
+		LeaderEpoch: int32(o.LeaderEpoch),
+		Metadata:    &o.Metadata,
+		ErrorCode:   codeOf(o.Err),
 	}
 }

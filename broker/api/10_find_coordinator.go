@@ -74,7 +74,12 @@ func (h *Handler) findCoordinator(ctx context.Context, c call, req *kmsg.FindCoo
 			break
 		}
 		resp.Coordinators = append(resp.Coordinators, kmsg.FindCoordinatorResponseCoordinator{
-			Key: key, ErrorCode: o.code, ErrorMessage: o.text, NodeID: e.id, Host: e.host, Port: e.port,
+			Key:          key,
+			ErrorCode:    o.code,
+			ErrorMessage: o.text,
+			NodeID:       e.id,
+			Host:         e.host,
+			Port:         e.port,
 		})
 	}
 	return resp

@@ -19,9 +19,15 @@ import (
 func (h *Handler) joinGroup(ctx context.Context, c call, req *kmsg.JoinGroupRequest) *kmsg.JoinGroupResponse {
 	client := c.client()
 	join := group.JoinRequest{
-		MemberID: req.MemberID, InstanceID: stringOrEmpty(req.InstanceID), RequireMemberID: req.Version >= 4, CanSkipAssignment: req.Version >= 9,
-		NewMemberID: group.NewMemberID(client.ID, stringOrEmpty(req.InstanceID), randomUUID()), Client: client, ProtocolType: req.ProtocolType,
-		SessionTimeout: milliseconds(req.SessionTimeoutMillis), RebalanceTimeout: milliseconds(req.RebalanceTimeoutMillis),
+		MemberID:          req.MemberID,
+		InstanceID:        stringOrEmpty(req.InstanceID),
+		RequireMemberID:   req.Version >= 4,
+		CanSkipAssignment: req.Version >= 9,
+		NewMemberID:       group.NewMemberID(client.ID, stringOrEmpty(req.InstanceID), randomUUID()),
+		Client:            client,
+		ProtocolType:      req.ProtocolType,
+		SessionTimeout:    milliseconds(req.SessionTimeoutMillis),
+		RebalanceTimeout:  milliseconds(req.RebalanceTimeoutMillis),
 	}
 	if req.Version < 1 {
 		join.RebalanceTimeout = join.SessionTimeout

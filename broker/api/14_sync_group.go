@@ -20,8 +20,11 @@ func (h *Handler) syncGroup(ctx context.Context, _ call, req *kmsg.SyncGroupRequ
 		return resp
 	}
 	sync := group.SyncRequest{
-		MemberID: req.MemberID, InstanceID: stringOrEmpty(req.InstanceID), Generation: req.Generation,
-		ProtocolType: stringOrEmpty(req.ProtocolType), Protocol: stringOrEmpty(req.Protocol),
+		MemberID:     req.MemberID,
+		InstanceID:   stringOrEmpty(req.InstanceID),
+		Generation:   req.Generation,
+		ProtocolType: stringOrEmpty(req.ProtocolType),
+		Protocol:     stringOrEmpty(req.Protocol),
 	}
 	for i := range req.GroupAssignment {
 		a := &req.GroupAssignment[i]

@@ -35,7 +35,10 @@ func (h *Handler) listGroups(ctx context.Context, c call, req *kmsg.ListGroupsRe
 			continue
 		}
 		resp.Groups = append(resp.Groups, kmsg.ListGroupsResponseGroup{
-			Group: l.GroupID, ProtocolType: l.ProtocolType, GroupState: string(l.State), GroupType: string(l.Type),
+			Group:        l.GroupID,
+			ProtocolType: l.ProtocolType,
+			GroupState:   string(l.State),
+			GroupType:    string(l.Type),
 		})
 	}
 	return resp

@@ -67,7 +67,9 @@ func (h *Handler) describeVersions(resp *kmsg.ApiVersionsResponse, version int16
 			continue // older Java clients fail if a feature's minimum version is 0
 		}
 		resp.SupportedFeatures = append(resp.SupportedFeatures, kmsg.ApiVersionsResponseSupportedFeature{
-			Name: f.name, MinVersion: int16(f.Min), MaxVersion: int16(f.Max),
+			Name:       f.name,
+			MinVersion: int16(f.Min),
+			MaxVersion: int16(f.Max),
 		})
 	}
 	features := img.ClientVisibleFeatures()
@@ -75,7 +77,9 @@ func (h *Handler) describeVersions(resp *kmsg.ApiVersionsResponse, version int16
 		// A feature at level 0 is left out of the response.
 		if level := int16(features[name]); level > 0 {
 			resp.FinalizedFeatures = append(resp.FinalizedFeatures, kmsg.ApiVersionsResponseFinalizedFeature{
-				Name: name, MinVersionLevel: level, MaxVersionLevel: level,
+				Name:            name,
+				MinVersionLevel: level,
+				MaxVersionLevel: level,
 			})
 		}
 	}

@@ -88,7 +88,11 @@ func (h *Handler) addOrVerifyPartitions(ctx context.Context, c call, t kmsg.AddP
 	}
 	codes = make([]int16, len(partitions))
 	for i, err := range h.cfg.Transactions.Verify(ctx, txnroute.Verification{
-		TransactionalID: t.TransactionalID, ProducerID: p.ID, ProducerEpoch: p.Epoch, Add: !t.VerifyOnly, Partitions: partitions,
+		TransactionalID: t.TransactionalID,
+		ProducerID:      p.ID,
+		ProducerEpoch:   p.Epoch,
+		Add:             !t.VerifyOnly,
+		Partitions:      partitions,
 	}) {
 		codes[i] = h.txnErrorCode(t.TransactionalID, err, true)
 	}

@@ -24,8 +24,11 @@ func (h *Handler) writeTxnMarkers(ctx context.Context, c call, req *kmsg.WriteTx
 	permitted := rights.Has(access.ClusterAction, access.Cluster, access.ClusterName) || rights.May(access.Alter, access.Cluster, access.ClusterName)
 	for _, asked := range req.Markers {
 		marker := partition.Marker{
-			ProducerID: cluster.ProducerID(asked.ProducerID), ProducerEpoch: cluster.ProducerEpoch(asked.ProducerEpoch),
-			CoordinatorEpoch: asked.CoordinatorEpoch, Commit: asked.Committed, TxnVersion: int16(asked.TransactionVersion),
+			ProducerID:       cluster.ProducerID(asked.ProducerID),
+			ProducerEpoch:    cluster.ProducerEpoch(asked.ProducerEpoch),
+			CoordinatorEpoch: asked.CoordinatorEpoch,
+			Commit:           asked.Committed,
+			TxnVersion:       int16(asked.TransactionVersion),
 		}
 		m := kmsg.WriteTxnMarkersResponseMarker{ProducerID: asked.ProducerID}
 		for _, t := range asked.Topics {

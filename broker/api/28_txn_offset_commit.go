@@ -34,7 +34,10 @@ func (h *Handler) txnOffsetCommit(ctx context.Context, c call, req *kmsg.TxnOffs
 				a.ErrorCode = codeUnknownTopicOrPartition
 			default:
 				commit.Partitions = append(commit.Partitions, toCommitPartition(topic, &kmsg.OffsetCommitRequestTopicPartition{
-					Partition: p.Partition, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: p.Metadata,
+					Partition:   p.Partition,
+					Offset:      p.Offset,
+					LeaderEpoch: p.LeaderEpoch,
+					Metadata:    p.Metadata,
 				}))
 				asked = append(asked, a)
 			}
@@ -47,8 +50,10 @@ func (h *Handler) txnOffsetCommit(ctx context.Context, c call, req *kmsg.TxnOffs
 		return resp
 	}
 	res, err := h.cfg.Groups.CommitInTransaction(ctx, req.Group, group.Transaction{
-		ID: req.TransactionalID, ProducerID: cluster.ProducerID(req.ProducerID), ProducerEpoch: cluster.ProducerEpoch(req.ProducerEpoch),
-		Adds: req.Version >= 5,
+		ID:            req.TransactionalID,
+		ProducerID:    cluster.ProducerID(req.ProducerID),
+		ProducerEpoch: cluster.ProducerEpoch(req.ProducerEpoch),
+		Adds:          req.Version >= 5,
 	}, commit)
 	code := h.txnCommitErrorCode(req, err)
 	for i, a := range asked {

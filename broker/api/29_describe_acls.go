@@ -14,8 +14,13 @@ import (
 func (h *Handler) describeACLs(ctx context.Context, _ call, req *kmsg.DescribeACLsRequest) *kmsg.DescribeACLsResponse {
 	resp := kmsg.NewPtrDescribeACLsResponse()
 	filter, o := h.aclFilter(kmsg.DeleteACLsRequestFilter{
-		ResourceType: req.ResourceType, ResourceName: req.ResourceName, ResourcePatternType: req.ResourcePatternType,
-		Principal: req.Principal, Host: req.Host, Operation: req.Operation, PermissionType: req.PermissionType,
+		ResourceType:        req.ResourceType,
+		ResourceName:        req.ResourceName,
+		ResourcePatternType: req.ResourcePatternType,
+		Principal:           req.Principal,
+		Host:                req.Host,
+		Operation:           req.Operation,
+		PermissionType:      req.PermissionType,
 	})
 	resp.ErrorCode, resp.ErrorMessage = o.code, o.text
 	if o.code != codeNone {
@@ -25,12 +30,17 @@ func (h *Handler) describeACLs(ctx context.Context, _ call, req *kmsg.DescribeAC
 	for _, a := range h.latestAccessTables(ctx).Find(filter) {
 		if a.Resource != last.Resource || a.Pattern != last.Pattern || a.Name != last.Name {
 			resp.Resources = append(resp.Resources, kmsg.DescribeACLsResponseResource{
-				ResourceType: kmsg.ACLResourceType(a.Resource), ResourceName: a.Name, ResourcePatternType: kmsg.ACLResourcePatternType(a.Pattern),
+				ResourceType:        kmsg.ACLResourceType(a.Resource),
+				ResourceName:        a.Name,
+				ResourcePatternType: kmsg.ACLResourcePatternType(a.Pattern),
 			})
 		}
 		r := &resp.Resources[len(resp.Resources)-1]
 		r.ACLs = append(r.ACLs, kmsg.DescribeACLsResponseResourceACL{
-			Principal: a.Principal, Host: a.Host, Operation: kmsg.ACLOperation(a.Operation), PermissionType: kmsg.ACLPermissionType(a.Permission),
+			Principal:      a.Principal,
+			Host:           a.Host,
+			Operation:      kmsg.ACLOperation(a.Operation),
+			PermissionType: kmsg.ACLPermissionType(a.Permission),
 		})
 		last = a
 	}

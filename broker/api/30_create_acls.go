@@ -21,8 +21,13 @@ func (h *Handler) createACLs(ctx context.Context, _ call, req *kmsg.CreateACLsRe
 	checked := make([]outcome, len(req.Creations))
 	for i, c := range req.Creations {
 		a := access.ACL{
-			Resource: access.ResourceType(c.ResourceType), Pattern: access.PatternType(c.ResourcePatternType), Name: c.ResourceName,
-			Principal: c.Principal, Host: c.Host, Operation: access.Operation(c.Operation), Permission: access.Permission(c.PermissionType),
+			Resource:   access.ResourceType(c.ResourceType),
+			Pattern:    access.PatternType(c.ResourcePatternType),
+			Name:       c.ResourceName,
+			Principal:  c.Principal,
+			Host:       c.Host,
+			Operation:  access.Operation(c.Operation),
+			Permission: access.Permission(c.PermissionType),
 		}
 		if checked[i] = h.checkACL(a); checked[i].code == codeNone {
 			change.Rows = append(change.Rows, a.Row())

@@ -31,8 +31,13 @@ func (h *Handler) deleteACLs(ctx context.Context, _ call, req *kmsg.DeleteACLsRe
 		if o.code == codeNone {
 			for _, a := range done.Deleted[0] {
 				r.MatchingACLs = append(r.MatchingACLs, kmsg.DeleteACLsResponseResultMatchingACL{
-					ResourceType: kmsg.ACLResourceType(a.Resource), ResourceName: a.Name, ResourcePatternType: kmsg.ACLResourcePatternType(a.Pattern),
-					Principal: a.Principal, Host: a.Host, Operation: kmsg.ACLOperation(a.Operation), PermissionType: kmsg.ACLPermissionType(a.Permission),
+					ResourceType:        kmsg.ACLResourceType(a.Resource),
+					ResourceName:        a.Name,
+					ResourcePatternType: kmsg.ACLResourcePatternType(a.Pattern),
+					Principal:           a.Principal,
+					Host:                a.Host,
+					Operation:           kmsg.ACLOperation(a.Operation),
+					PermissionType:      kmsg.ACLPermissionType(a.Permission),
 				})
 			}
 			done.Deleted = done.Deleted[1:]

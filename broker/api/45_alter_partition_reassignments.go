@@ -24,7 +24,10 @@ func (h *Handler) alterReassignments(ctx context.Context, _ call, req *kmsg.Alte
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
 			change.Partitions = append(change.Partitions, request.Reassignment{
-				Topic: t.Topic, Partition: p.Partition, Replicas: brokerIDs(p.Replicas), Cancel: p.Replicas == nil,
+				Topic:     t.Topic,
+				Partition: p.Partition,
+				Replicas:  brokerIDs(p.Replicas),
+				Cancel:    p.Replicas == nil,
 			})
 		}
 	}

@@ -41,7 +41,10 @@ func appendReassignments(resp *kmsg.ListPartitionReassignmentsResponse, t *image
 		}
 		if p := t.Partitions[number]; len(p.Adding)+len(p.Removing) > 0 {
 			out.Partitions = append(out.Partitions, kmsg.ListPartitionReassignmentsResponseTopicPartition{
-				Partition: number, Replicas: int32IDs(p.Replicas), AddingReplicas: int32IDs(p.Adding), RemovingReplicas: int32IDs(p.Removing),
+				Partition:        number,
+				Replicas:         int32IDs(p.Replicas),
+				AddingReplicas:   int32IDs(p.Adding),
+				RemovingReplicas: int32IDs(p.Removing),
 			})
 		}
 	}

@@ -33,7 +33,9 @@ func (h *Handler) listTransactions(ctx context.Context, c call, req *kmsg.ListTr
 			continue
 		}
 		resp.TransactionStates = append(resp.TransactionStates, kmsg.ListTransactionsResponseTransactionState{
-			TransactionalID: l.ID, ProducerID: int64(l.ProducerID), TransactionState: l.State.String(),
+			TransactionalID:  l.ID,
+			ProducerID:       int64(l.ProducerID),
+			TransactionState: l.State.String(),
 		})
 	}
 	return resp

@@ -24,8 +24,15 @@ func (h *Handler) consumerProtocolEnabled() bool {
 // subscribe by regular expression.
 func (h *Handler) consumerGroupHeartbeat(ctx context.Context, c call, req *kmsg.ConsumerGroupHeartbeatRequest) *kmsg.ConsumerGroupHeartbeatResponse {
 	beat := group.ConsumerHeartbeatRequest{
-		MemberID: req.MemberID, InstanceID: stringOrEmpty(req.InstanceID), MemberEpoch: req.MemberEpoch, Client: c.client(), RackID: req.RackID,
-		RebalanceTimeout: -1, SubscribedTopics: req.SubscribedTopicNames, SubscribedRegex: req.SubscribedTopicRegex, Assignor: req.ServerAssignor,
+		MemberID:         req.MemberID,
+		InstanceID:       stringOrEmpty(req.InstanceID),
+		MemberEpoch:      req.MemberEpoch,
+		Client:           c.client(),
+		RackID:           req.RackID,
+		RebalanceTimeout: -1,
+		SubscribedTopics: req.SubscribedTopicNames,
+		SubscribedRegex:  req.SubscribedTopicRegex,
+		Assignor:         req.ServerAssignor,
 	}
 	if req.RebalanceTimeoutMillis >= 0 {
 		beat.RebalanceTimeout = time.Duration(req.RebalanceTimeoutMillis) * time.Millisecond

@@ -31,7 +31,11 @@ func (h *Handler) shareGroupHeartbeat(ctx context.Context, c call, req *kmsg.Sha
 		}
 	}
 	beat := share.HeartbeatRequest{
-		MemberID: req.MemberID, MemberEpoch: req.MemberEpoch, Client: c.client(), RackID: req.RackID, SubscribedTopics: req.SubscribedTopicNames,
+		MemberID:         req.MemberID,
+		MemberEpoch:      req.MemberEpoch,
+		Client:           c.client(),
+		RackID:           req.RackID,
+		SubscribedTopics: req.SubscribedTopicNames,
 	}
 	if resp.ErrorCode == codeNone && req.MemberEpoch == group.JoinEpoch && beat.Check() == nil {
 		resp.ErrorCode, resp.ErrorMessage = h.ensureShareAndStreamsFormatLevel()

@@ -65,8 +65,12 @@ func describeShareMembers(g *kmsg.ShareGroupDescribeResponseGroup, d share.Descr
 	g.Assignor = share.Assignor
 	for _, m := range d.Members {
 		out := kmsg.ShareGroupDescribeResponseGroupMember{
-			MemberID: m.MemberID, RackID: stringOrNil(m.RackID), MemberEpoch: m.Epoch,
-			ClientID: m.Client.ID, ClientHost: m.Client.Host, SubscribedTopicNames: m.SubscribedTopics,
+			MemberID:             m.MemberID,
+			RackID:               stringOrNil(m.RackID),
+			MemberEpoch:          m.Epoch,
+			ClientID:             m.Client.ID,
+			ClientHost:           m.Client.Host,
+			SubscribedTopicNames: m.SubscribedTopics,
 		}
 		for _, t := range m.Assigned {
 			out.Assignment.TopicPartitions = append(out.Assignment.TopicPartitions,

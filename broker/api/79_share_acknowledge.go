@@ -202,7 +202,10 @@ func (h *Handler) shareAcknowledge(_ context.Context, c call, _ *wire.Out) (Defe
 func (a *shareAcknowledgeState) Complete(ctx context.Context, out *wire.Out) error {
 	a.awaitAcks(ctx)
 	resp := &kmsg.ShareAcknowledgeResponse{
-		ThrottleMillis: a.call.Quota.ThrottleMillis(), ErrorCode: a.outcome.code, ErrorMessage: a.outcome.text, AcquisitionLockTimeoutMillis: a.lockTimeoutMillis(),
+		ThrottleMillis:               a.call.Quota.ThrottleMillis(),
+		ErrorCode:                    a.outcome.code,
+		ErrorMessage:                 a.outcome.text,
+		AcquisitionLockTimeoutMillis: a.lockTimeoutMillis(),
 	}
 	resp.Topics = mapSlice(groupByTopic(a.parts), func(parts []*sharePartition) kmsg.ShareAcknowledgeResponseTopic {
 		return kmsg.ShareAcknowledgeResponseTopic{TopicID: parts[0].Topic, Partitions: mapSlice(parts, func(p *sharePartition) kmsg.ShareAcknowledgeResponseTopicPartition {

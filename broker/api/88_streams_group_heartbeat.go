@@ -149,9 +149,17 @@ func (h *Handler) createInternalTopics(ctx context.Context, c call, topics []str
 
 func streamsRequest(c call, req *kmsg.StreamsGroupHeartbeatRequest) streams.Request {
 	beat := streams.Request{
-		MemberID: req.MemberID, InstanceID: req.InstanceID, MemberEpoch: req.MemberEpoch, EndpointEpoch: req.EndpointInformationEpoch,
-		Client: c.client(), RackID: req.RackID, RebalanceTimeout: time.Duration(req.RebalanceTimeoutMillis) * time.Millisecond,
-		ProcessID: req.ProcessID, Offsets: taskOffsetsFromWire(req.TaskOffsets), EndOffsets: taskOffsetsFromWire(req.TaskEndOffsets), Shutdown: req.ShutdownApplication,
+		MemberID:         req.MemberID,
+		InstanceID:       req.InstanceID,
+		MemberEpoch:      req.MemberEpoch,
+		EndpointEpoch:    req.EndpointInformationEpoch,
+		Client:           c.client(),
+		RackID:           req.RackID,
+		RebalanceTimeout: time.Duration(req.RebalanceTimeoutMillis) * time.Millisecond,
+		ProcessID:        req.ProcessID,
+		Offsets:          taskOffsetsFromWire(req.TaskOffsets),
+		EndOffsets:       taskOffsetsFromWire(req.TaskEndOffsets),
+		Shutdown:         req.ShutdownApplication,
 	}
 	if t := req.Topology; t != nil {
 		beat.Topology = &streams.Topology{Epoch: t.Epoch, Subtopologies: mapSlice(t.Subtopologies, subtopologyFromWire)}
@@ -176,8 +184,11 @@ func subtopologyFromWire(s kmsg.StreamsGroupHeartbeatRequestTopologySubtopology)
 		return streams.InternalTopic{Name: t.Topic, Partitions: t.NumPartitions, Replication: t.ReplicationFactor, Configs: configs}
 	}
 	return streams.Subtopology{
-		ID: s.SubtopologyID, Sources: s.SourceTopics, Sinks: s.RepartitionSinkTopics,
-		Repartitions: mapSlice(s.RepartitionSourceTopics, topic), Changelogs: mapSlice(s.StateChangelogTopics, topic),
+		ID:           s.SubtopologyID,
+		Sources:      s.SourceTopics,
+		Sinks:        s.RepartitionSinkTopics,
+		Repartitions: mapSlice(s.RepartitionSourceTopics, topic),
+		Changelogs:   mapSlice(s.StateChangelogTopics, topic),
 		Copartitions: mapSlice(s.CopartitionGroups, func(g kmsg.StreamsGroupHeartbeatRequestTopologySubtopologyCopartitionGroup) streams.Copartition {
 			return streams.Copartition{Sources: g.SourceTopics, Repartitions: g.RepartitionSourceTopics}
 		}),

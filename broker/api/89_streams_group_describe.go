@@ -62,8 +62,11 @@ func subtopologyToWire(s streams.Subtopology) kmsg.StreamsGroupDescribeResponseG
 		return kmsg.TopicInfo{Topic: t.Name, NumPartitions: t.Partitions, ReplicationFactor: t.Replication, Configs: configs}
 	}
 	return kmsg.StreamsGroupDescribeResponseGroupTopologySubtopology{
-		SubtopologyID: s.ID, SourceTopics: s.Sources, RepartitionSinkTopics: s.Sinks,
-		StateChangelogTopics: mapSlice(s.Changelogs, topic), RepartitionSourceTopics: mapSlice(s.Repartitions, topic),
+		SubtopologyID:           s.ID,
+		SourceTopics:            s.Sources,
+		RepartitionSinkTopics:   s.Sinks,
+		StateChangelogTopics:    mapSlice(s.Changelogs, topic),
+		RepartitionSourceTopics: mapSlice(s.Repartitions, topic),
 	}
 }
 
@@ -73,8 +76,16 @@ func streamsMember(m streams.MemberDescription) kmsg.StreamsGroupDescribeRespons
 		return kmsg.TaskOffset{SubtopologyID: o.Subtopology, Partition: o.Partition, Offset: o.Offset}
 	}
 	out := kmsg.StreamsGroupDescribeResponseGroupMember{
-		MemberID: m.MemberID, MemberEpoch: m.Epoch, InstanceID: m.InstanceID, RackID: m.RackID, ClientID: m.Client.ID, ClientHost: m.Client.Host,
-		TopologyEpoch: m.TopologyEpoch, ProcessID: m.ProcessID, TaskOffsets: mapSlice(m.Offsets, offset), TaskEndOffsets: mapSlice(m.EndOffsets, offset),
+		MemberID:         m.MemberID,
+		MemberEpoch:      m.Epoch,
+		InstanceID:       m.InstanceID,
+		RackID:           m.RackID,
+		ClientID:         m.Client.ID,
+		ClientHost:       m.Client.Host,
+		TopologyEpoch:    m.TopologyEpoch,
+		ProcessID:        m.ProcessID,
+		TaskOffsets:      mapSlice(m.Offsets, offset),
+		TaskEndOffsets:   mapSlice(m.EndOffsets, offset),
 		ClientTags:       mapSlice(m.Tags, func(p streams.KeyValue) tag { return tag{Key: p.Key, Value: p.Value} }),
 		Assignment:       kmsg.StreamsAssignment{ActiveTasks: taskIDs(m.Assigned.Active), StandbyTasks: taskIDs(m.Assigned.Standby)},
 		TargetAssignment: kmsg.StreamsAssignment{ActiveTasks: taskIDs(m.Target.Active), StandbyTasks: taskIDs(m.Target.Standby)},

@@ -204,8 +204,18 @@ func TestCreateTopicsSaysTheSameWhetherItDoesItOrNot(t *testing.T) {
 			require.Equal(t, []kmsg.CreateTopicsResponseTopicConfig{}, r.Configs, "null means that describing is not allowed")
 		}
 		require.Equal(t, map[string]int16{
-			"t": 36, "bad name": 17, "rf": 38, "config": 40, "value": 40, "none": 37, "twice": 42, "null": 40,
-			"as1": 42, "as2": 42, "as3": 39, "as4": 39,
+			"t":        36,
+			"bad name": 17,
+			"rf":       38,
+			"config":   40,
+			"value":    40,
+			"none":     37,
+			"twice":    42,
+			"null":     40,
+			"as1":      42,
+			"as2":      42,
+			"as3":      39,
+			"as4":      39,
 		}, got)
 		require.Equal(t, "Topic 't' already exists.", *resp.Topics[0].ErrorMessage)
 		require.Len(t, resp.Topics, 12)

@@ -187,8 +187,13 @@ func auditAccessChanges(req kmsg.Request, resp kmsg.Response, log auditFunc) {
 	case *kmsg.CreateACLsResponse:
 		for i, a := range req.(*kmsg.CreateACLsRequest).Creations {
 			log(resp.Results[i].ErrorCode, "%s", access.ACL{
-				Resource: access.ResourceType(a.ResourceType), Pattern: access.PatternType(a.ResourcePatternType), Name: a.ResourceName,
-				Principal: a.Principal, Host: a.Host, Operation: access.Operation(a.Operation), Permission: access.Permission(a.PermissionType),
+				Resource:   access.ResourceType(a.ResourceType),
+				Pattern:    access.PatternType(a.ResourcePatternType),
+				Name:       a.ResourceName,
+				Principal:  a.Principal,
+				Host:       a.Host,
+				Operation:  access.Operation(a.Operation),
+				Permission: access.Permission(a.PermissionType),
 			})
 		}
 	case *kmsg.DeleteACLsResponse:
@@ -198,8 +203,13 @@ func auditAccessChanges(req kmsg.Request, resp kmsg.Response, log auditFunc) {
 			}
 			for _, a := range r.MatchingACLs {
 				log(a.ErrorCode, "%s", access.ACL{
-					Resource: access.ResourceType(a.ResourceType), Pattern: access.PatternType(a.ResourcePatternType), Name: a.ResourceName,
-					Principal: a.Principal, Host: a.Host, Operation: access.Operation(a.Operation), Permission: access.Permission(a.PermissionType),
+					Resource:   access.ResourceType(a.ResourceType),
+					Pattern:    access.PatternType(a.ResourcePatternType),
+					Name:       a.ResourceName,
+					Principal:  a.Principal,
+					Host:       a.Host,
+					Operation:  access.Operation(a.Operation),
+					Permission: access.Permission(a.PermissionType),
 				})
 			}
 		}

@@ -64,17 +64,25 @@ func denyItems(req kmsg.Request, resp kmsg.Response, code int16, text *string) b
 	switch req := req.(type) {
 	case *kmsg.OffsetCommitRequest:
 		resp.(*kmsg.OffsetCommitResponse).Topics = mapSlice(req.Topics, func(t kmsg.OffsetCommitRequestTopic) kmsg.OffsetCommitResponseTopic {
-			return kmsg.OffsetCommitResponseTopic{Topic: t.Topic, TopicID: t.TopicID, Partitions: mapSlice(t.Partitions,
-				func(p kmsg.OffsetCommitRequestTopicPartition) kmsg.OffsetCommitResponseTopicPartition {
-					return kmsg.OffsetCommitResponseTopicPartition{Partition: p.Partition, ErrorCode: code}
-				})}
+			return kmsg.OffsetCommitResponseTopic{
+				Topic:   t.Topic,
+				TopicID: t.TopicID,
+				Partitions: mapSlice(t.Partitions,
+					func(p kmsg.OffsetCommitRequestTopicPartition) kmsg.OffsetCommitResponseTopicPartition {
+						return kmsg.OffsetCommitResponseTopicPartition{Partition: p.Partition, ErrorCode: code}
+					}),
+			}
 		})
 	case *kmsg.TxnOffsetCommitRequest:
 		resp.(*kmsg.TxnOffsetCommitResponse).Topics = mapSlice(req.Topics, func(t kmsg.TxnOffsetCommitRequestTopic) kmsg.TxnOffsetCommitResponseTopic {
-			return kmsg.TxnOffsetCommitResponseTopic{Topic: t.Topic, TopicID: t.TopicID, Partitions: mapSlice(t.Partitions,
-				func(p kmsg.TxnOffsetCommitRequestTopicPartition) kmsg.TxnOffsetCommitResponseTopicPartition {
-					return kmsg.TxnOffsetCommitResponseTopicPartition{Partition: p.Partition, ErrorCode: code}
-				})}
+			return kmsg.TxnOffsetCommitResponseTopic{
+				Topic:   t.Topic,
+				TopicID: t.TopicID,
+				Partitions: mapSlice(t.Partitions,
+					func(p kmsg.TxnOffsetCommitRequestTopicPartition) kmsg.TxnOffsetCommitResponseTopicPartition {
+						return kmsg.TxnOffsetCommitResponseTopicPartition{Partition: p.Partition, ErrorCode: code}
+					}),
+			}
 		})
 	case *kmsg.ElectLeadersRequest:
 		resp.(*kmsg.ElectLeadersResponse).Topics = mapSlice(req.Topics, func(t kmsg.ElectLeadersRequestTopic) kmsg.ElectLeadersResponseTopic {
@@ -119,10 +127,14 @@ func denyAccessItems(req kmsg.Request, resp kmsg.Response, code int16, text *str
 		})
 	case *kmsg.AlterClientQuotasRequest:
 		resp.(*kmsg.AlterClientQuotasResponse).Entries = mapSlice(req.Entries, func(e kmsg.AlterClientQuotasRequestEntry) kmsg.AlterClientQuotasResponseEntry {
-			return kmsg.AlterClientQuotasResponseEntry{ErrorCode: code, ErrorMessage: text, Entity: mapSlice(e.Entity,
-				func(part kmsg.AlterClientQuotasRequestEntryEntity) kmsg.AlterClientQuotasResponseEntryEntity {
-					return kmsg.AlterClientQuotasResponseEntryEntity{Type: part.Type, Name: part.Name}
-				})}
+			return kmsg.AlterClientQuotasResponseEntry{
+				ErrorCode:    code,
+				ErrorMessage: text,
+				Entity: mapSlice(e.Entity,
+					func(part kmsg.AlterClientQuotasRequestEntryEntity) kmsg.AlterClientQuotasResponseEntryEntity {
+						return kmsg.AlterClientQuotasResponseEntryEntity{Type: part.Type, Name: part.Name}
+					}),
+			}
 		})
 	case *kmsg.DescribeUserSCRAMCredentialsRequest:
 		resp.(*kmsg.DescribeUserSCRAMCredentialsResponse).Results = mapSlice(req.Users,

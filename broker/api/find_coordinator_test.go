@@ -58,7 +58,10 @@ func TestFindCoordinatorNamesThePartitionsLeader(t *testing.T) {
 	require.True(t, ok)
 	require.Len(t, topic.Partitions, 50)
 	require.Equal(t, map[string]string{
-		"cleanup.policy": "compact", "compression.type": "producer", "segment.bytes": "104857600", "flush.messages": "1",
+		"cleanup.policy":   "compact",
+		"compression.type": "producer",
+		"segment.bytes":    "104857600",
+		"flush.messages":   "1",
 	}, topic.Configs)
 
 	none, text := "NONE", ""
@@ -121,7 +124,11 @@ func TestFindCoordinatorGoesByTheImage(t *testing.T) {
 		topic, _ := k.img.Topic("__consumer_offsets")
 		p := topic.Partitions[partition]
 		k.apply(command.PartitionsChanged{Topic: topic.ID, Changes: []command.PartitionChange{{
-			Partition: partition, PartitionEpoch: p.PartitionEpoch + 1, Leader: leader, LeaderEpoch: p.LeaderEpoch + 1, ISR: p.ISR,
+			Partition:      partition,
+			PartitionEpoch: p.PartitionEpoch + 1,
+			Leader:         leader,
+			LeaderEpoch:    p.LeaderEpoch + 1,
+			ISR:            p.ISR,
 		}}})
 	}
 	codes := func(keys ...string) []int16 {

@@ -121,13 +121,37 @@ func TestCodesOfGroups(t *testing.T) {
 	k := newKit(t, nil)
 	c := k.dial()
 	for err, want := range map[error]int16{
-		nil: 0, group.ErrUnknownMember: 25, group.ErrIllegalGeneration: 22, group.ErrInconsistentProtocol: 23, group.ErrRebalanceInProgress: 27,
-		group.ErrFencedInstance: 82, group.ErrGroupMaxSize: 81, group.ErrMemberIDRequired: 79, group.ErrInvalidSessionTimeout: 26,
-		group.ErrInvalidGroupID: 24, group.ErrNonEmptyGroup: 68, group.ErrGroupIDNotFound: 69, group.ErrSubscribedToTopic: 86,
-		group.ErrUnreleasedInstance: 111, group.ErrUnsupportedAssignor: 112, group.ErrStaleMemberEpoch: 113, group.ErrUnsupportedVersion: 35, group.ErrFencedMemberEpoch: 110,
-		group.ErrInvalidRegex: 128, group.ErrInvalidRequest: 42, group.ErrInvalidCommitOffsetSize: 28, group.ErrOffsetMetadataTooLarge: 12,
-		group.ErrCoordinatorLoading: 14, group.ErrNotCoordinator: 16, group.ErrCoordinatorNotAvailable: 15, group.ErrUnknownTopicOrPartition: 3,
-		group.ErrUnknownTopicID: 100, group.ErrUnstableOffset: 88, context.Canceled: 15, context.DeadlineExceeded: 15, errors.New("odd"): -1,
+		nil:                              0,
+		group.ErrUnknownMember:           25,
+		group.ErrIllegalGeneration:       22,
+		group.ErrInconsistentProtocol:    23,
+		group.ErrRebalanceInProgress:     27,
+		group.ErrFencedInstance:          82,
+		group.ErrGroupMaxSize:            81,
+		group.ErrMemberIDRequired:        79,
+		group.ErrInvalidSessionTimeout:   26,
+		group.ErrInvalidGroupID:          24,
+		group.ErrNonEmptyGroup:           68,
+		group.ErrGroupIDNotFound:         69,
+		group.ErrSubscribedToTopic:       86,
+		group.ErrUnreleasedInstance:      111,
+		group.ErrUnsupportedAssignor:     112,
+		group.ErrStaleMemberEpoch:        113,
+		group.ErrUnsupportedVersion:      35,
+		group.ErrFencedMemberEpoch:       110,
+		group.ErrInvalidRegex:            128,
+		group.ErrInvalidRequest:          42,
+		group.ErrInvalidCommitOffsetSize: 28,
+		group.ErrOffsetMetadataTooLarge:  12,
+		group.ErrCoordinatorLoading:      14,
+		group.ErrNotCoordinator:          16,
+		group.ErrCoordinatorNotAvailable: 15,
+		group.ErrUnknownTopicOrPartition: 3,
+		group.ErrUnknownTopicID:          100,
+		group.ErrUnstableOffset:          88,
+		context.Canceled:                 15,
+		context.DeadlineExceeded:         15,
+		errors.New("odd"):                -1,
 	} {
 		for _, err := range []error{err, fmt.Errorf("more of it: %w", err)} {
 			if want == 0 {
@@ -150,8 +174,13 @@ func TestJoinGroup(t *testing.T) {
 	req.Group, req.MemberID, req.ProtocolType, req.SessionTimeoutMillis, req.RebalanceTimeoutMillis = "g", "m", "consumer", 7000, 9000
 	req.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: []byte("first")}}
 	k.groups.join = group.JoinResponse{
-		MemberID: "m", Generation: 3, ProtocolType: "consumer", Protocol: "range", Leader: "m", SkipAssignment: true,
-		Members: []group.JoinMember{{MemberID: "m", InstanceID: "i", Metadata: []byte("x")}},
+		MemberID:       "m",
+		Generation:     3,
+		ProtocolType:   "consumer",
+		Protocol:       "range",
+		Leader:         "m",
+		SkipAssignment: true,
+		Members:        []group.JoinMember{{MemberID: "m", InstanceID: "i", Metadata: []byte("x")}},
 	}
 	var kept [][]byte
 	for version := int16(0); version <= 9; version++ {
@@ -199,7 +228,11 @@ func TestSyncGroup(t *testing.T) {
 	resp := ask[*kmsg.SyncGroupResponse](c, req, 5)
 	require.Equal(t, "mine", string(resp.MemberAssignment))
 	require.Equal(t, group.SyncRequest{
-		MemberID: "m", Generation: 3, ProtocolType: "consumer", Protocol: "range", Assignments: []group.Assignment{{MemberID: "m", Assignment: []byte("a")}},
+		MemberID:     "m",
+		Generation:   3,
+		ProtocolType: "consumer",
+		Protocol:     "range",
+		Assignments:  []group.Assignment{{MemberID: "m", Assignment: []byte("a")}},
 	}, k.groups.asked)
 }
 
@@ -268,10 +301,16 @@ func TestOffsetCommit(t *testing.T) {
 		}
 		require.Equal(t, []int16{missing, missing, missing, 0, 3, 12}, got, "version %d", version)
 		req := k.groups.asked.(group.CommitRequest)
-		want := group.CommitRequest{Retention: -1, Partitions: []group.CommitPartition{
-			{Topic: "t", TopicID: id, Partition: 1, Offset: 11, LeaderEpoch: cluster.NoLeaderEpoch, Metadata: "said"},
-			{Topic: "t", TopicID: id, Partition: 0, Offset: 10, LeaderEpoch: cluster.NoLeaderEpoch, Metadata: "said"},
-		}, MemberID: "m", Generation: 4, NoMemberEpochs: version < 9}
+		want := group.CommitRequest{
+			Retention: -1,
+			Partitions: []group.CommitPartition{
+				{Topic: "t", TopicID: id, Partition: 1, Offset: 11, LeaderEpoch: cluster.NoLeaderEpoch, Metadata: "said"},
+				{Topic: "t", TopicID: id, Partition: 0, Offset: 10, LeaderEpoch: cluster.NoLeaderEpoch, Metadata: "said"},
+			},
+			MemberID:       "m",
+			Generation:     4,
+			NoMemberEpochs: version < 9,
+		}
 		if version == 0 {
 			want.MemberID, want.Generation = "", -1
 		}
@@ -454,9 +493,14 @@ func TestSeveralGroupsAreFetchedEachOnItsOwn(t *testing.T) {
 func TestDescribeAndListGroups(t *testing.T) {
 	k := newKit(t, nil)
 	c := k.dial()
-	k.groups.describe = group.Description{State: group.Stable, ProtocolType: "consumer", Protocol: "range", Members: []group.MemberDescription{
-		{MemberID: "m", InstanceID: "i", Client: group.Client{ID: "c", Host: "/h"}, Metadata: []byte("x"), Assignment: []byte("y")},
-	}}
+	k.groups.describe = group.Description{
+		State:        group.Stable,
+		ProtocolType: "consumer",
+		Protocol:     "range",
+		Members: []group.MemberDescription{
+			{MemberID: "m", InstanceID: "i", Client: group.Client{ID: "c", Host: "/h"}, Metadata: []byte("x"), Assignment: []byte("y")},
+		},
+	}
 	for version := int16(0); version <= 6; version++ {
 		g := ask[*kmsg.DescribeGroupsResponse](c, &kmsg.DescribeGroupsRequest{Groups: []string{"g"}, IncludeAuthorizedOperations: true}, version).Groups[0]
 		require.Equal(t, "Stable", g.State)
@@ -558,8 +602,11 @@ func TestConsumerGroups(t *testing.T) {
 	k.finalise()
 
 	k.groups.beat = group.ConsumerHeartbeatResponse{
-		MemberID: "m", MemberEpoch: 4, HeartbeatInterval: 5 * time.Second, HasAssignment: true,
-		Assignment: []group.TopicPartitions{{Topic: cluster.TopicID{1}, Partitions: []int32{2, 3}}},
+		MemberID:          "m",
+		MemberEpoch:       4,
+		HeartbeatInterval: 5 * time.Second,
+		HasAssignment:     true,
+		Assignment:        []group.TopicPartitions{{Topic: cluster.TopicID{1}, Partitions: []int32{2, 3}}},
 	}
 	resp := ask[*kmsg.ConsumerGroupHeartbeatResponse](c, req, 0)
 	require.Equal(t, "m", *resp.MemberID)
@@ -591,10 +638,16 @@ func TestConsumerGroups(t *testing.T) {
 	req.InstanceID = kmsg.StringPtr("")
 	require.Equal(t, int16(42), ask[*kmsg.ConsumerGroupHeartbeatResponse](c, req, 1).ErrorCode)
 
-	k.groups.err, k.groups.consumer = nil, consumer.Description{State: group.Stable, Epoch: 3, AssignmentEpoch: 2, Assignor: "uniform", Members: []consumer.MemberDescription{
-		{MemberID: "m", Epoch: 3, SubscribedTopics: []string{"t"}, Assigned: []consumer.NamedPartitions{{Topic: consumer.Topic{ID: cluster.TopicID{1}, Name: "t"}, Partitions: []int32{1}}}},
-		{MemberID: "old", InstanceID: "i", RackID: "r", Classic: true},
-	}}
+	k.groups.err, k.groups.consumer = nil, consumer.Description{
+		State:           group.Stable,
+		Epoch:           3,
+		AssignmentEpoch: 2,
+		Assignor:        "uniform",
+		Members: []consumer.MemberDescription{
+			{MemberID: "m", Epoch: 3, SubscribedTopics: []string{"t"}, Assigned: []consumer.NamedPartitions{{Topic: consumer.Topic{ID: cluster.TopicID{1}, Name: "t"}, Partitions: []int32{1}}}},
+			{MemberID: "old", InstanceID: "i", RackID: "r", Classic: true},
+		},
+	}
 	g := ask[*kmsg.ConsumerGroupDescribeResponse](c, &kmsg.ConsumerGroupDescribeRequest{Groups: []string{"g"}}, 1).Groups[0]
 	require.Equal(t, "uniform", g.AssignorName)
 	require.Equal(t, int8(1), g.Members[0].MemberType)

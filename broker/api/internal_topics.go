@@ -43,7 +43,11 @@ func transactionsTopicSpec(img *image.Image, b config.Broker) request.NewTopic {
 // SchemasTopicFor describes the topic of the schema registry. It is replicated like the offsets topic.
 func SchemasTopicFor(img *image.Image, b config.Broker, tiered bool) request.NewTopic {
 	return request.NewTopic{
-		Name: cluster.SchemasTopic, Partitions: 1, Replication: offsetsTopicSpec(img, b).Replication, Internal: true, Configs: config.SchemasTopicConfigs(tiered),
+		Name:        cluster.SchemasTopic,
+		Partitions:  1,
+		Replication: offsetsTopicSpec(img, b).Replication,
+		Internal:    true,
+		Configs:     config.SchemasTopicConfigs(tiered),
 	}
 }
 
@@ -52,10 +56,15 @@ func internalTopic(name string, partitions, segmentBytes int32) request.NewTopic
 	if segmentBytes < segmentBytesMin {
 		segment = "internal.segment.bytes"
 	}
-	return request.NewTopic{Name: name, Partitions: partitions, Internal: true, Configs: map[string]string{
-		"cleanup.policy": "compact", segment: strconv.Itoa(int(segmentBytes)),
-		"flush.messages": "1", // acknowledged commits must survive a power loss
-	}}
+	return request.NewTopic{
+		Name:       name,
+		Partitions: partitions,
+		Internal:   true,
+		Configs: map[string]string{
+			"cleanup.policy": "compact", segment: strconv.Itoa(int(segmentBytes)),
+			"flush.messages": "1", // acknowledged commits must survive a power loss
+		},
+	}
 }
 
 // internalTopicReplicationFactor returns factor, capped at the cluster size unless it was configured explicitly. The size

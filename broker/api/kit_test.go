@@ -205,10 +205,15 @@ func (k *kit) Submit(ctx context.Context, req request.Request) (request.Result, 
 }
 
 func (k *kit) Quorum() (watch.Quorum, error) {
-	return watch.Quorum{Leader: self, Epoch: 3, Committed: 41, Replicas: []watch.QuorumReplica{
-		{Node: self, Directory: cluster.DirectoryID{9}, Voter: true, LogEnd: 43, FetchedMs: 5, CaughtUpMs: 5},
-		{Node: 4, LogEnd: -1, FetchedMs: -1, CaughtUpMs: -1},
-	}}, nil
+	return watch.Quorum{
+		Leader:    self,
+		Epoch:     3,
+		Committed: 41,
+		Replicas: []watch.QuorumReplica{
+			{Node: self, Directory: cluster.DirectoryID{9}, Voter: true, LogEnd: 43, FetchedMs: 5, CaughtUpMs: 5},
+			{Node: 4, LogEnd: -1, FetchedMs: -1, CaughtUpMs: -1},
+		},
+	}, nil
 }
 
 func (k *kit) each(n int, fn func(int) error) request.Outcomes {
@@ -289,8 +294,11 @@ func (k *kit) host(id cluster.TopicID, name string) {
 			panic(err)
 		}
 		log, err := locallog.Open(locallog.Config{
-			FS: disk.OS(), Dir: dir, Partition: tp.String(),
-			Settings: partition.LogSettings(settings), LogStart: cluster.NoOffset,
+			FS:        disk.OS(),
+			Dir:       dir,
+			Partition: tp.String(),
+			Settings:  partition.LogSettings(settings),
+			LogStart:  cluster.NoOffset,
 		})
 		if err != nil {
 			panic(err)

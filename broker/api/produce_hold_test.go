@@ -126,9 +126,14 @@ func TestForwardedBatchesWaitForRoomToo(t *testing.T) {
 		f := newFullDisk(t)
 		session := f.k.handler.NewSession()
 		forwardFrom := func(receiver cluster.BrokerID, value string) func() []forward.Result {
-			return session.Append(t.Context(), receiver, forward.Write{Version: 11, Acks: 1, Timeout: 30 * time.Second, Batches: []forward.Batch{
-				{TP: cluster.TopicPartition{Topic: f.id}, Records: batch(now(), value)},
-			}})
+			return session.Append(t.Context(), receiver, forward.Write{
+				Version: 11,
+				Acks:    1,
+				Timeout: 30 * time.Second,
+				Batches: []forward.Batch{
+					{TP: cluster.TopicPartition{Topic: f.id}, Records: batch(now(), value)},
+				},
+			})
 		}
 		first, second := forwardFrom(1, "a"), forwardFrom(1, "b")
 		f.awaitHeld(2)

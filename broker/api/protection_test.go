@@ -35,7 +35,9 @@ func TestDeleteRecordsLearnsOfProtectionFirst(t *testing.T) {
 				return request.ErrNotController
 			}
 			_, err := k.Submit(ctx, request.AlterConfigs{Resources: []request.AlterConfig{{
-				Kind: request.TopicResource, Name: "t", Ops: []request.ConfigOp{{Key: config.ProtectionKey, Value: "true"}},
+				Kind: request.TopicResource,
+				Name: "t",
+				Ops:  []request.ConfigOp{{Key: config.ProtectionKey, Value: "true"}},
 			}}})
 			return err
 		}

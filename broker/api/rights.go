@@ -62,7 +62,9 @@ func (r accessRule) String() string {
 	var parts []string
 	for _, w := range r.whole {
 		parts = append(parts, w.op.String()+" on the "+map[access.ResourceType]string{
-			access.Cluster: "cluster", access.Group: "group", access.TransactionalID: "transactional id",
+			access.Cluster:         "cluster",
+			access.Group:           "group",
+			access.TransactionalID: "transactional id",
 		}[w.resource])
 	}
 	if r.items != "" {
@@ -77,8 +79,10 @@ func (h *Handler) rights(c call) authorizer.Rights {
 		return authorizer.Rights{}
 	}
 	return authorizer.Rights{
-		Caller: audit.Caller{Principal: c.Principal, Remote: c.Remote, Listener: c.Listener}, Authorizer: h.cfg.Authorizer, API: apisByKey[c.Key].Name,
-		Console: c.Console,
+		Caller:     audit.Caller{Principal: c.Principal, Remote: c.Remote, Listener: c.Listener},
+		Authorizer: h.cfg.Authorizer,
+		API:        apisByKey[c.Key].Name,
+		Console:    c.Console,
 	}
 }
 

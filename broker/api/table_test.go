@@ -98,9 +98,15 @@ func TestShapesAgreeWithTheDecoder(t *testing.T) {
 
 func TestTheTableIsWhatKmsgKnows(t *testing.T) {
 	kmsgNames := map[int16]string{
-		17: "SASLHandshake", 36: "SASLAuthenticate",
-		22: "InitProducerID", 29: "DescribeACLs", 30: "CreateACLs", 31: "DeleteACLs", 45: "AlterPartitionAssignments",
-		50: "DescribeUserSCRAMCredentials", 51: "AlterUserSCRAMCredentials",
+		17: "SASLHandshake",
+		36: "SASLAuthenticate",
+		22: "InitProducerID",
+		29: "DescribeACLs",
+		30: "CreateACLs",
+		31: "DeleteACLs",
+		45: "AlterPartitionAssignments",
+		50: "DescribeUserSCRAMCredentials",
+		51: "AlterUserSCRAMCredentials",
 	}
 	for _, api := range Supported() {
 		req := kmsg.RequestForKey(api.Key)

@@ -19,7 +19,9 @@ func TestMarkerWithANegativeEpochIsRefused(t *testing.T) {
 	c := k.dial()
 	mark := func(producer int64, epoch int16) int16 {
 		req := &kmsg.WriteTxnMarkersRequest{Markers: []kmsg.WriteTxnMarkersRequestMarker{{
-			ProducerID: producer, ProducerEpoch: epoch, Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: "t", Partitions: []int32{0}}},
+			ProducerID:    producer,
+			ProducerEpoch: epoch,
+			Topics:        []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: "t", Partitions: []int32{0}}},
 		}}}
 		return ask[*kmsg.WriteTxnMarkersResponse](c, req, 1).Markers[0].Topics[0].Partitions[0].ErrorCode
 	}

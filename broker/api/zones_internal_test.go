@@ -13,9 +13,14 @@ import (
 )
 
 func TestLocate(t *testing.T) {
-	img, _, err := image.Empty().Apply(image.Position{Index: 1, Term: 1}, command.Command{Level: command.Level, ControllerEpoch: 1, TimeMs: 1, Records: []command.Record{
-		command.ControllerStarted{Node: 1}, command.ClusterCreated{ClusterID: "c"}, command.BrokerRegistered{ID: 1, Rack: "a"},
-	}})
+	img, _, err := image.Empty().Apply(image.Position{Index: 1, Term: 1}, command.Command{
+		Level:           command.Level,
+		ControllerEpoch: 1,
+		TimeMs:          1,
+		Records: []command.Record{
+			command.ControllerStarted{Node: 1}, command.ClusterCreated{ClusterID: "c"}, command.BrokerRegistered{ID: 1, Rack: "a"},
+		},
+	})
 	require.NoError(t, err)
 	h := &Handler{cfg: Config{Cluster: &imageOnly{img: img}}}
 	h.cfg.Broker.Zones.Networks = []config.ZoneNetwork{{Zone: "a", Network: netip.MustParsePrefix("192.0.2.0/24")}}

@@ -56,8 +56,15 @@ func (l *fakeLog) LogState() partition.LogState {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return partition.LogState{
-		LeaderEpoch: l.epoch, Leading: l.leading && l.offline == nil, LogStartOffset: l.start, HighWatermark: l.mark,
-		LogEndOffset: l.end, CompactedTombstonesBelow: l.compacted, Cuts: l.cuts, MaxMessageBytes: l.max, Offline: l.offline,
+		LeaderEpoch:              l.epoch,
+		Leading:                  l.leading && l.offline == nil,
+		LogStartOffset:           l.start,
+		HighWatermark:            l.mark,
+		LogEndOffset:             l.end,
+		CompactedTombstonesBelow: l.compacted,
+		Cuts:                     l.cuts,
+		MaxMessageBytes:          l.max,
+		Offline:                  l.offline,
 	}
 }
 

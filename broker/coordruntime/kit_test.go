@@ -129,7 +129,12 @@ func newKit(t testing.TB, fs disk.FS, change ...func(*Config)) *kit {
 	k := &kit{t: t, fs: fs, limits: map[string]int{}}
 	k.openViews()
 	k.cfg = Config{
-		Topic: "__test", Views: k.views, Schema: identity{}, NewMachine: k.newMachine, LimitHit: k.hit, Logger: testLogger(t),
+		Topic:      "__test",
+		Views:      k.views,
+		Schema:     identity{},
+		NewMachine: k.newMachine,
+		LimitHit:   k.hit,
+		Logger:     testLogger(t),
 	}
 	for _, fn := range change {
 		fn(&k.cfg)

@@ -95,7 +95,11 @@ func (o *overlay) push(schema Schema, r Record, timestamp int64) error {
 	v := &o.slab[0]
 	o.slab = o.slab[1:]
 	v.entry = Entry{
-		ViewKey: keys[at:len(keys):len(keys)], Key: r.Key, Value: r.Value, Offset: cluster.NoOffset, Timestamp: timestamp,
+		ViewKey:   keys[at:len(keys):len(keys)],
+		Key:       r.Key,
+		Value:     r.Value,
+		Offset:    cluster.NoOffset,
+		Timestamp: timestamp,
 	}
 	o.unindexed = append(o.unindexed, v)
 	top := len(o.layers) - 1

@@ -24,12 +24,23 @@ const self = cluster.BrokerID(1)
 // offsetsTopic is how __consumer_offsets is created, with small segments.
 func offsetsTopic() config.Topic {
 	return config.Topic{
-		CleanupPolicy: config.CleanupCompact, RetentionTime: config.Forever, RetentionBytes: config.Unlimited,
-		LocalRetentionTime: config.Forever, LocalRetentionBytes: config.Unlimited,
-		SegmentBytes: 4096, SegmentAge: 7 * 24 * time.Hour, IndexBytes: 1 << 16, IndexInterval: 512,
-		FlushMessages: 1, FlushInterval: config.Forever, MaxMessageBytes: 1 << 20,
-		TimestampBeforeMax: config.Forever, TimestampAfterMax: time.Hour, MinInsyncReplicas: 1, FileDeleteDelay: time.Minute,
-		CompressionType: "producer",
+		CleanupPolicy:       config.CleanupCompact,
+		RetentionTime:       config.Forever,
+		RetentionBytes:      config.Unlimited,
+		LocalRetentionTime:  config.Forever,
+		LocalRetentionBytes: config.Unlimited,
+		SegmentBytes:        4096,
+		SegmentAge:          7 * 24 * time.Hour,
+		IndexBytes:          1 << 16,
+		IndexInterval:       512,
+		FlushMessages:       1,
+		FlushInterval:       config.Forever,
+		MaxMessageBytes:     1 << 20,
+		TimestampBeforeMax:  config.Forever,
+		TimestampAfterMax:   time.Hour,
+		MinInsyncReplicas:   1,
+		FileDeleteDelay:     time.Minute,
+		CompressionType:     "producer",
 	}
 }
 
@@ -37,12 +48,22 @@ func offsetsTopic() config.Topic {
 func openPartition(t testing.TB, fs disk.FS, dir string, settings config.Topic, recovery, mark cluster.Offset) *partition.Partition {
 	require.NoError(t, disk.EnsureDir(fs, dir))
 	log, err := locallog.Open(locallog.Config{
-		FS: fs, Dir: dir, Partition: "__consumer_offsets-0", Settings: partition.LogSettings(settings),
-		LogStart: cluster.NoOffset, RecoveryPoint: recovery, Recent: locallog.NewRecentWrites(0),
+		FS:            fs,
+		Dir:           dir,
+		Partition:     "__consumer_offsets-0",
+		Settings:      partition.LogSettings(settings),
+		LogStart:      cluster.NoOffset,
+		RecoveryPoint: recovery,
+		Recent:        locallog.NewRecentWrites(0),
 	})
 	require.NoError(t, err)
 	return partition.New(partition.Config{
-		TopicPartition: cluster.TopicPartition{Topic: cluster.TopicID{7}}, Topic: "__consumer_offsets", Self: self, Settings: settings, Log: log, HighWatermark: mark,
+		TopicPartition: cluster.TopicPartition{Topic: cluster.TopicID{7}},
+		Topic:          "__consumer_offsets",
+		Self:           self,
+		Settings:       settings,
+		Log:            log,
+		HighWatermark:  mark,
 	})
 }
 

@@ -99,8 +99,11 @@ func New(cfg Config) *Runtime {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	r := &Runtime{
-		cfg: cfg, slots: make(chan struct{}, cfg.Limits.Appliers), closing: make(chan struct{}),
-		kick: make(chan struct{}, 1), woken: partition.NewWaiter(),
+		cfg:     cfg,
+		slots:   make(chan struct{}, cfg.Limits.Appliers),
+		closing: make(chan struct{}),
+		kick:    make(chan struct{}, 1),
+		woken:   partition.NewWaiter(),
 	}
 	if cfg.LazyFollowers {
 		r.woken = partition.NewRoleWaiter()

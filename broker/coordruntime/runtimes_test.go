@@ -70,7 +70,9 @@ func TestAStartWaitsForCoordinatorsAndNotForEver(t *testing.T) {
 		var logged bytes.Buffer
 		logger := slog.New(slog.NewTextHandler(&logged, nil))
 		r := coordruntime.New(coordruntime.Config{
-			Topic: groupcoord.Topic, Views: views, Schema: groupcoord.Schema{},
+			Topic:      groupcoord.Topic,
+			Views:      views,
+			Schema:     groupcoord.Schema{},
 			NewMachine: func(int32, cluster.LeaderEpoch) coordruntime.Machine { return quiet{} },
 		})
 		all := coordruntime.Runtimes{groupcoord.Topic: r}

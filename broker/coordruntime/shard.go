@@ -92,7 +92,12 @@ type inFlightBatch struct {
 
 func newShard(r *Runtime, rep *replica, epoch cluster.LeaderEpoch) *shard {
 	s := &shard{
-		r: r, rep: rep, epoch: epoch, woken: partition.NewWaiter(), kick: make(chan struct{}, 1), overlay: newOverlay(),
+		r:       r,
+		rep:     rep,
+		epoch:   epoch,
+		woken:   partition.NewWaiter(),
+		kick:    make(chan struct{}, 1),
+		overlay: newOverlay(),
 	}
 	s.tx.s, s.collector.codec = s, r.cfg.Codec
 	s.collector.reset()
@@ -434,7 +439,12 @@ func (s *shard) appendCollectedBatch(st partition.LogState, overlayRecords int) 
 	s.collector.reset()
 	s.overlay.sealLayer(overlayRecords)
 	result, _, err := s.rep.p.Append(partition.AppendRequest{
-		Records: s.batch, CurrentLeaderEpoch: s.epoch, Origin: partition.FromCoordinator, RequiredAcks: -1, FlushLater: true, Guard: guard,
+		Records:            s.batch,
+		CurrentLeaderEpoch: s.epoch,
+		Origin:             partition.FromCoordinator,
+		RequiredAcks:       -1,
+		FlushLater:         true,
+		Guard:              guard,
 	})
 	if err != nil {
 		if _, lost := s.checkLeadership(); lost != nil {

@@ -18,7 +18,10 @@ func (r *Runtime) BeginVerification(partition int32, p Producer, addsPartitionTo
 		return p, r.translateLeadershipEnded(partition, err)
 	}
 	p.Guard, err = s.rep.p.BeginVerification(producerstate.TxnWrite{
-		ProducerID: p.ID, ProducerEpoch: p.Epoch, Sequence: recordbatch.NoSequence, Adds: addsPartitionToTxn,
+		ProducerID:    p.ID,
+		ProducerEpoch: p.Epoch,
+		Sequence:      recordbatch.NoSequence,
+		Adds:          addsPartitionToTxn,
 	})
 	return p, err
 }

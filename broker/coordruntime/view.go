@@ -72,7 +72,13 @@ func openView(views *Views, tp cluster.TopicPartition, schema Schema, appliedOff
 		return nil, err
 	}
 	v := &view{
-		views: views, db: db, tp: tp, schema: schema, maybeEmpty: map[string]bool{}, applied: appliedOffset, positionKey: store.ViewPositionKey(tp),
+		views:       views,
+		db:          db,
+		tp:          tp,
+		schema:      schema,
+		maybeEmpty:  map[string]bool{},
+		applied:     appliedOffset,
+		positionKey: store.ViewPositionKey(tp),
 	}
 	value, ok, err := db.Get(v.positionKey)
 	if err != nil {

@@ -66,7 +66,12 @@ func (v *Views) open() (*store.DB, error) {
 	var made atomic.Pointer[store.DB]
 	var early atomic.Pointer[error]
 	db, err := store.Open(store.Config{
-		FS: v.cfg.FS, Dir: v.cfg.Dir, Logger: v.cfg.Logger, Fatal: v.cfg.Fatal, MemTableBytes: memTableBytes, Rebuildable: true,
+		FS:            v.cfg.FS,
+		Dir:           v.cfg.Dir,
+		Logger:        v.cfg.Logger,
+		Fatal:         v.cfg.Fatal,
+		MemTableBytes: memTableBytes,
+		Rebuildable:   true,
 		Damaged: func(err error) {
 			early.Store(&err)
 			if db := made.Load(); db != nil {

@@ -46,7 +46,10 @@ func TestLimitsFollowTheConfigurationAndWarnOnce(t *testing.T) {
 			},
 			SetConnections: func(c config.Connections) { applied = append(applied, c) },
 			Warn:           func(w config.Warning) { warnings = append(warnings, w) },
-			Watch:          &w, Fetch: new(ratelimit.Limiter), Copy: new(ratelimit.Limiter), Logger: slog.New(slog.DiscardHandler),
+			Watch:          &w,
+			Fetch:          new(ratelimit.Limiter),
+			Copy:           new(ratelimit.Limiter),
+			Logger:         slog.New(slog.DiscardHandler),
 		}
 		defer WatchOverrides(t.Context(), cfg)()
 		require.Equal(t, map[string]int{"192.0.2.1": 1, "192.0.2.2": 2}, applied[0].Overrides, "an address wins over a name")

@@ -81,8 +81,13 @@ func CommitOffsets(now time.Time, cfg OffsetConfig, groupID string, rules Offset
 		}
 		var r Record
 		r, buf = appendOffsetRecord(buf, groupID, p.Topic, p.Partition, CommittedOffset{
-			Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: p.Metadata,
-			CommitTime: now, ExpireTime: expires, TopicID: p.TopicID, Mirrored: p.Mirrored,
+			Offset:      p.Offset,
+			LeaderEpoch: p.LeaderEpoch,
+			Metadata:    p.Metadata,
+			CommitTime:  now,
+			ExpireTime:  expires,
+			TopicID:     p.TopicID,
+			Mirrored:    p.Mirrored,
 		})
 		fx.Records = append(fx.Records, r)
 	}

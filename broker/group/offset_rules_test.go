@@ -35,13 +35,17 @@ var errRead = errors.New("a read failed")
 
 func TestCommits(t *testing.T) {
 	cfg := OffsetConfig{MetadataMax: 3}
-	req := CommitRequest{Token: 9, Retention: -1, Partitions: []CommitPartition{
-		{Topic: "t", TopicID: cluster.TopicID{1}, Partition: 4, Offset: 5, LeaderEpoch: 6, Metadata: "abc"},
-		{Topic: "t", Partition: 5, Metadata: "abcd"},
-		{Topic: "t", Partition: 6, Metadata: "a😀"},
-		{Topic: "t", Partition: 7, Metadata: "ab😀"},
-		{Topic: "t", Partition: 8, Metadata: "\xff\xff\xff"},
-	}}
+	req := CommitRequest{
+		Token:     9,
+		Retention: -1,
+		Partitions: []CommitPartition{
+			{Topic: "t", TopicID: cluster.TopicID{1}, Partition: 4, Offset: 5, LeaderEpoch: 6, Metadata: "abc"},
+			{Topic: "t", Partition: 5, Metadata: "abcd"},
+			{Topic: "t", Partition: 6, Metadata: "a😀"},
+			{Topic: "t", Partition: 7, Metadata: "ab😀"},
+			{Topic: "t", Partition: 8, Metadata: "\xff\xff\xff"},
+		},
+	}
 	want := CommittedOffset{Offset: 5, LeaderEpoch: 6, Metadata: "abc", CommitTime: noon, TopicID: cluster.TopicID{1}}
 	fx := CommitOffsets(noon, cfg, "g", aGroup{}, req)
 	require.Len(t, fx.Records, 3)

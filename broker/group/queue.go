@@ -217,8 +217,15 @@ func ParseQueue(value []byte) (Queue, error) {
 	long := func() int64 { return r.varint(math.MinInt64, math.MaxInt64) }
 	epoch := func() cluster.LeaderEpoch { return cluster.LeaderEpoch(r.varint(math.MinInt32, math.MaxInt32)) }
 	q := Queue{
-		Start: cluster.Offset(long()), StateEpoch: long(), LeaderEpoch: epoch(), SavedEpoch: epoch(), Sequence: long(),
-		Retries: long(), DeadLetters: long(), Expired: long(), Dropped: long(),
+		Start:       cluster.Offset(long()),
+		StateEpoch:  long(),
+		LeaderEpoch: epoch(),
+		SavedEpoch:  epoch(),
+		Sequence:    long(),
+		Retries:     long(),
+		DeadLetters: long(),
+		Expired:     long(),
+		Dropped:     long(),
 	}
 	next := q.Start
 	for range r.varint(0, int64(len(r.rest)/4)) {

@@ -10,8 +10,16 @@ import (
 )
 
 var someQueue = Queue{
-	Start: 10, StateEpoch: 7, LeaderEpoch: 3, SavedEpoch: 2, Sequence: 5, Retries: 4, DeadLetters: 1, Expired: 6, Dropped: 9,
-	Runs: []Run{{10, 11, RunAvailable, 2}, {12, 19, RunDone, 1}, {30, 30, RunRejected, 1}, {31, 40, RunDone, 0}},
+	Start:       10,
+	StateEpoch:  7,
+	LeaderEpoch: 3,
+	SavedEpoch:  2,
+	Sequence:    5,
+	Retries:     4,
+	DeadLetters: 1,
+	Expired:     6,
+	Dropped:     9,
+	Runs:        []Run{{10, 11, RunAvailable, 2}, {12, 19, RunDone, 1}, {30, 30, RunRejected, 1}, {31, 40, RunDone, 0}},
 }
 
 func TestAQueueKeepsItsStoredForm(t *testing.T) {

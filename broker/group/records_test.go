@@ -94,16 +94,30 @@ func TestOffsetsAreApacheKafkas(t *testing.T) {
 func TestGroupsAreApacheKafkas(t *testing.T) {
 	written := golden(t)
 	want := func(version int) Metadata {
-		m := Metadata{ProtocolType: "consumer", Generation: 77, Protocol: "range", Leader: "m1", Members: []MemberMetadata{
-			{
-				MemberID: "m1", Client: Client{ID: "c", Host: "/10.0.0.1"}, RebalanceTimeout: 5 * time.Minute, SessionTimeout: 45 * time.Second,
-				Subscription: []byte{0, 1, 2}, Assignment: []byte{3},
+		m := Metadata{
+			ProtocolType: "consumer",
+			Generation:   77,
+			Protocol:     "range",
+			Leader:       "m1",
+			Members: []MemberMetadata{
+				{
+					MemberID:         "m1",
+					Client:           Client{ID: "c", Host: "/10.0.0.1"},
+					RebalanceTimeout: 5 * time.Minute,
+					SessionTimeout:   45 * time.Second,
+					Subscription:     []byte{0, 1, 2},
+					Assignment:       []byte{3},
+				},
+				{
+					MemberID:         "m2",
+					Client:           Client{Host: "/h"},
+					RebalanceTimeout: time.Minute,
+					SessionTimeout:   10 * time.Second,
+					Subscription:     []byte{},
+					Assignment:       []byte{},
+				},
 			},
-			{
-				MemberID: "m2", Client: Client{Host: "/h"}, RebalanceTimeout: time.Minute, SessionTimeout: 10 * time.Second,
-				Subscription: []byte{}, Assignment: []byte{},
-			},
-		}}
+		}
 		if version == 0 {
 			m.Members[0].RebalanceTimeout, m.Members[1].RebalanceTimeout = 45*time.Second, 10*time.Second
 		}

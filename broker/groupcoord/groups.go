@@ -125,10 +125,14 @@ func (g *Groups) consumerConfig(img *image.Image, groupID string) consumer.Confi
 	overrides := config.Layers{Broker: img.BrokerConfig(g.cfg.Node), Cluster: img.BrokerConfig(cluster.NoBroker)}
 	own := config.EffectiveGroup(img.GroupConfig(groupID), c, overrides)
 	return consumer.Config{
-		MaxSize:        int(c.ConsumerMaxSize),
-		SessionTimeout: own.SessionTimeout, HeartbeatInterval: own.HeartbeatInterval, AssignmentInterval: own.AssignmentInterval,
-		RegexRefreshInterval: regexRefreshInterval, Assignors: c.Assignors, Migration: consumer.MigrationPolicy(c.MigrationPolicy),
-		Classic: g.classic,
+		MaxSize:              int(c.ConsumerMaxSize),
+		SessionTimeout:       own.SessionTimeout,
+		HeartbeatInterval:    own.HeartbeatInterval,
+		AssignmentInterval:   own.AssignmentInterval,
+		RegexRefreshInterval: regexRefreshInterval,
+		Assignors:            c.Assignors,
+		Migration:            consumer.MigrationPolicy(c.MigrationPolicy),
+		Classic:              g.classic,
 	}
 }
 

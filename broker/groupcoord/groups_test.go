@@ -212,7 +212,10 @@ func TestOffsetsOfGroupsWithoutMembers(t *testing.T) {
 		res, err := k.groups.FetchOffsets(ctx, "g", group.OffsetFetchRequest{MemberEpoch: -1, All: true})
 		require.NoError(t, err)
 		require.Equal(t, []group.FetchedOffset{{
-			PartitionName: group.PartitionName{Topic: "t"}, Offset: 4, LeaderEpoch: 3, Metadata: "meta",
+			PartitionName: group.PartitionName{Topic: "t"},
+			Offset:        4,
+			LeaderEpoch:   3,
+			Metadata:      "meta",
 		}}, res.Offsets)
 		res, err = k.groups.FetchOffsets(ctx, "nobody", group.OffsetFetchRequest{MemberEpoch: -1, Partitions: []group.FetchPartition{{Topic: "t", Partition: 2}}})
 		require.NoError(t, err)

@@ -11,8 +11,11 @@ import (
 
 // classicKind is the kind of the classic protocol, in which the group leader assigns the partitions.
 var classicKind = groupKind{
-	typ: group.Classic, view: group.ClassicKind, head: group.GroupMetadataRecord, member: group.GroupMetadataRecord,
-	load: loadClassic,
+	typ:    group.Classic,
+	view:   group.ClassicKind,
+	head:   group.GroupMetadataRecord,
+	member: group.GroupMetadataRecord,
+	load:   loadClassic,
 }
 
 func loadClassic(g *Groups, now time.Time, id string, records []group.Record) (liveGroup, error) {

@@ -11,10 +11,15 @@ import (
 
 // consumerKind describes how KIP-848 consumer groups are stored and loaded.
 var consumerKind = groupKind{
-	typ: group.Consumer, view: group.ConsumerKind, multiRecord: true,
-	head: group.ConsumerGroupMetadataRecord, member: group.ConsumerMemberMetadataRecord,
-	target: group.ConsumerTargetAssignmentMetadataRecord, load: loadConsumer,
-	protocolType: group.ConsumerProtocol, checkFetch: checkConsumerOffsetFetch,
+	typ:          group.Consumer,
+	view:         group.ConsumerKind,
+	multiRecord:  true,
+	head:         group.ConsumerGroupMetadataRecord,
+	member:       group.ConsumerMemberMetadataRecord,
+	target:       group.ConsumerTargetAssignmentMetadataRecord,
+	load:         loadConsumer,
+	protocolType: group.ConsumerProtocol,
+	checkFetch:   checkConsumerOffsetFetch,
 }
 
 func loadConsumer(g *Groups, now time.Time, id string, records []group.Record) (liveGroup, error) {

@@ -17,9 +17,13 @@ import (
 
 // shareKind describes how share groups (KIP-932) are stored and loaded. queues.go handles their per-partition delivery state.
 var shareKind = groupKind{
-	typ: group.Share, view: group.ShareKind, multiRecord: true,
-	head: group.ShareGroupMetadataRecord, member: group.ShareMemberMetadataRecord,
-	target: group.ShareTargetAssignmentMetadataRecord, load: loadShare,
+	typ:          group.Share,
+	view:         group.ShareKind,
+	multiRecord:  true,
+	head:         group.ShareGroupMetadataRecord,
+	member:       group.ShareMemberMetadataRecord,
+	target:       group.ShareTargetAssignmentMetadataRecord,
+	load:         loadShare,
 	protocolType: share.ProtocolType,
 }
 
@@ -66,8 +70,10 @@ func (g *Groups) shareEnv(groupID string) share.Env {
 	topics := g.topics.get()
 	c := g.shareConfig(topics.img, groupID)
 	return share.Env{Topics: topics, Config: share.Config{
-		MaxSize:        int(g.cfg.Groups.Share.MaxSize),
-		SessionTimeout: c.SessionTimeout, HeartbeatInterval: c.HeartbeatInterval, AssignmentInterval: c.AssignmentInterval,
+		MaxSize:            int(g.cfg.Groups.Share.MaxSize),
+		SessionTimeout:     c.SessionTimeout,
+		HeartbeatInterval:  c.HeartbeatInterval,
+		AssignmentInterval: c.AssignmentInterval,
 	}}
 }
 
@@ -77,11 +83,19 @@ var offsetResets = map[string]group.OffsetReset{"latest": group.ResetLatest, "ea
 func (g *Groups) ShareSettings(groupID string) group.ShareSettings {
 	c := g.shareConfig(g.cfg.Watch.Image(), groupID)
 	return group.ShareSettings{
-		LockDuration: c.LockDuration, DeliveryLimit: c.DeliveryLimit, MaxRecordLocks: c.MaxRecordLocks,
-		Reset: offsetResets[c.Reset], ResetAge: c.ResetAge, ReadCommitted: c.ReadCommitted, RenewEnabled: c.RenewEnabled,
-		RetryBackoff: c.RetryBackoff, RetryBackoffMax: c.RetryBackoffMax,
-		DeadLetterTopic: c.DeadLetterTopic, DeadLetterCopy: c.DeadLetterCopy,
-		DeadLetterPrefix: c.DeadLetterPrefix, DeadLetterAutoCreate: c.DeadLetterAutoCreate,
+		LockDuration:         c.LockDuration,
+		DeliveryLimit:        c.DeliveryLimit,
+		MaxRecordLocks:       c.MaxRecordLocks,
+		Reset:                offsetResets[c.Reset],
+		ResetAge:             c.ResetAge,
+		ReadCommitted:        c.ReadCommitted,
+		RenewEnabled:         c.RenewEnabled,
+		RetryBackoff:         c.RetryBackoff,
+		RetryBackoffMax:      c.RetryBackoffMax,
+		DeadLetterTopic:      c.DeadLetterTopic,
+		DeadLetterCopy:       c.DeadLetterCopy,
+		DeadLetterPrefix:     c.DeadLetterPrefix,
+		DeadLetterAutoCreate: c.DeadLetterAutoCreate,
 	}
 }
 

@@ -15,10 +15,15 @@ import (
 
 // streamsKind describes how Streams groups (KIP-1071) are stored and loaded.
 var streamsKind = groupKind{
-	typ: group.Streams, view: group.StreamsKind, multiRecord: true,
-	head: group.StreamsGroupMetadataRecord, member: group.StreamsMemberMetadataRecord,
-	target: group.StreamsTargetAssignmentMetadataRecord, load: loadStreams,
-	protocolType: streams.ProtocolType, checkFetch: checkStreamsOffsetFetch,
+	typ:          group.Streams,
+	view:         group.StreamsKind,
+	multiRecord:  true,
+	head:         group.StreamsGroupMetadataRecord,
+	member:       group.StreamsMemberMetadataRecord,
+	target:       group.StreamsTargetAssignmentMetadataRecord,
+	load:         loadStreams,
+	protocolType: streams.ProtocolType,
+	checkFetch:   checkStreamsOffsetFetch,
 }
 
 func loadStreams(g *Groups, now time.Time, id string, records []group.Record) (liveGroup, error) {
@@ -69,9 +74,15 @@ func (g *Groups) streamsEnv(id string) streams.Env {
 	img := topics.img
 	own := broker.Effective(img.GroupConfig(id), config.Layers{Broker: img.BrokerConfig(g.cfg.Node), Cluster: img.BrokerConfig(cluster.NoBroker)})
 	return streams.Env{Topics: topics, Config: streams.Config{
-		MaxSize: int(broker.MaxSize), SessionTimeout: own.SessionTimeout, HeartbeatInterval: own.HeartbeatInterval,
-		InitialDelay: own.InitialDelay, AssignmentInterval: own.AssignmentInterval, Standbys: own.Standbys, ZoneTags: own.ZoneTags,
-		TaskOffsetInterval: own.TaskOffsetInterval, AcceptableRecoveryLag: own.AcceptableRecoveryLag,
+		MaxSize:               int(broker.MaxSize),
+		SessionTimeout:        own.SessionTimeout,
+		HeartbeatInterval:     own.HeartbeatInterval,
+		InitialDelay:          own.InitialDelay,
+		AssignmentInterval:    own.AssignmentInterval,
+		Standbys:              own.Standbys,
+		ZoneTags:              own.ZoneTags,
+		TaskOffsetInterval:    own.TaskOffsetInterval,
+		AcceptableRecoveryLag: own.AcceptableRecoveryLag,
 	}}
 }
 

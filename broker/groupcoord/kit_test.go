@@ -245,7 +245,11 @@ func (k *kit) open() {
 func (k *kit) lead(r *replica, epoch cluster.LeaderEpoch) {
 	one := []cluster.BrokerID{self}
 	finish, err := r.BeginRole(partition.Leadership{
-		Leader: self, LeaderEpoch: epoch, PartitionEpoch: cluster.PartitionEpoch(epoch), Replicas: one, ISR: one,
+		Leader:         self,
+		LeaderEpoch:    epoch,
+		PartitionEpoch: cluster.PartitionEpoch(epoch),
+		Replicas:       one,
+		ISR:            one,
 	})
 	require.NoError(k.t, err)
 	require.Nil(k.t, finish, "there is no tier to read")
@@ -256,7 +260,11 @@ func (k *kit) resign(r *replica) {
 	k.epoch++
 	two := []cluster.BrokerID{self, 2}
 	finish, err := r.BeginRole(partition.Leadership{
-		Leader: 2, LeaderEpoch: k.epoch, PartitionEpoch: cluster.PartitionEpoch(k.epoch), Replicas: two, ISR: two,
+		Leader:         2,
+		LeaderEpoch:    k.epoch,
+		PartitionEpoch: cluster.PartitionEpoch(k.epoch),
+		Replicas:       two,
+		ISR:            two,
 	})
 	require.NoError(k.t, err)
 	require.Nil(k.t, finish, "there is no tier to read")
@@ -355,9 +363,13 @@ func (l *later[R]) wait(t *testing.T) R {
 func (k *kit) join(ctx context.Context, groupID, memberID string, topics ...string) *later[group.JoinResponse] {
 	return start(func() (group.JoinResponse, error) {
 		return k.groups.Join(ctx, groupID, group.JoinRequest{
-			MemberID: memberID, NewMemberID: fmt.Sprint("m", k.members.Add(1)), ProtocolType: group.ConsumerProtocol,
-			Client: group.Client{ID: "client", Host: "/h"}, SessionTimeout: 10 * time.Second, RebalanceTimeout: 20 * time.Second,
-			Protocols: []group.Protocol{{Name: "range", Metadata: subscription(topics...)}},
+			MemberID:         memberID,
+			NewMemberID:      fmt.Sprint("m", k.members.Add(1)),
+			ProtocolType:     group.ConsumerProtocol,
+			Client:           group.Client{ID: "client", Host: "/h"},
+			SessionTimeout:   10 * time.Second,
+			RebalanceTimeout: 20 * time.Second,
+			Protocols:        []group.Protocol{{Name: "range", Metadata: subscription(topics...)}},
 		})
 	})
 }
@@ -365,7 +377,11 @@ func (k *kit) join(ctx context.Context, groupID, memberID string, topics ...stri
 func (k *kit) sync(groupID string, j group.JoinResponse, assignments ...group.Assignment) *later[group.SyncResponse] {
 	return start(func() (group.SyncResponse, error) {
 		return k.groups.Sync(k.t.Context(), groupID, group.SyncRequest{
-			MemberID: j.MemberID, Generation: j.Generation, ProtocolType: group.ConsumerProtocol, Protocol: "range", Assignments: assignments,
+			MemberID:     j.MemberID,
+			Generation:   j.Generation,
+			ProtocolType: group.ConsumerProtocol,
+			Protocol:     "range",
+			Assignments:  assignments,
 		})
 	})
 }

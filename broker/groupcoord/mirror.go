@@ -176,8 +176,13 @@ func (s *shard) selectCopies(now time.Time, id string, e *groupEntry, offsets []
 			continue
 		}
 		p := group.CommitPartition{
-			Topic: t.Name, TopicID: t.ID, Partition: o.Partition.Partition,
-			Offset: o.Offset, LeaderEpoch: cluster.NoLeaderEpoch, Metadata: string(o.Metadata), Mirrored: true,
+			Topic:       t.Name,
+			TopicID:     t.ID,
+			Partition:   o.Partition.Partition,
+			Offset:      o.Offset,
+			LeaderEpoch: cluster.NoLeaderEpoch,
+			Metadata:    string(o.Metadata),
+			Mirrored:    true,
 		}
 		// As in OffsetDelete, consumers block only the topics that they subscribe to, and other members block all.
 		subscribed := hasMembers && (e.group.CheckOffsetDelete() != nil || e.group.Subscribed(t.Name))

@@ -92,7 +92,9 @@ func TestOffsetsOfAStreamsGroup(t *testing.T) {
 		require.NoError(t, k.commit("g", "t", 5, m))
 		require.ErrorIs(t, k.commit("g", "t", 6, group.JoinResponse{Generation: -1}), group.ErrUnknownMember)
 		for want, req := range map[error]group.OffsetFetchRequest{
-			nil: {MemberID: "m", MemberEpoch: m.Generation}, group.ErrStaleMemberEpoch: {MemberID: "m", MemberEpoch: 1}, group.ErrUnknownMember: {MemberID: "other"},
+			nil:                       {MemberID: "m", MemberEpoch: m.Generation},
+			group.ErrStaleMemberEpoch: {MemberID: "m", MemberEpoch: 1},
+			group.ErrUnknownMember:    {MemberID: "other"},
 		} {
 			_, err := k.groups.FetchOffsets(ctx, "g", req)
 			require.ErrorIs(t, err, want)

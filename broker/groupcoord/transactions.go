@@ -67,8 +67,11 @@ func (g *Groups) verifyTransaction(ctx context.Context, p int32, t group.Transac
 		return producer, toGroupError(err)
 	}
 	return producer, errors.Join(g.cfg.Verifier.Verify(ctx, txnroute.Verification{
-		TransactionalID: t.ID, ProducerID: t.ProducerID, ProducerEpoch: t.ProducerEpoch, Add: t.Adds,
-		Partitions: []txn.Partition{{Topic: Topic, Partition: p}},
+		TransactionalID: t.ID,
+		ProducerID:      t.ProducerID,
+		ProducerEpoch:   t.ProducerEpoch,
+		Add:             t.Adds,
+		Partitions:      []txn.Partition{{Topic: Topic, Partition: p}},
 	})...)
 }
 

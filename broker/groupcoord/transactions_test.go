@@ -68,7 +68,10 @@ func (k *kit) fetches(plain, stable cluster.Offset) {
 	require.Equal(k.t, plain, k.committed("g", "t"))
 	for _, all := range []bool{false, plain != cluster.NoOffset} {
 		res, err := k.groups.FetchOffsets(k.t.Context(), "g", group.OffsetFetchRequest{
-			MemberEpoch: -1, RequireStable: true, All: all, Partitions: []group.FetchPartition{{Topic: "t"}},
+			MemberEpoch:   -1,
+			RequireStable: true,
+			All:           all,
+			Partitions:    []group.FetchPartition{{Topic: "t"}},
 		})
 		require.NoError(k.t, err)
 		got := res.Offsets[0]

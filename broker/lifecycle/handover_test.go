@@ -41,11 +41,15 @@ func newBroker(t *testing.T, leader cluster.BrokerID, isr ...cluster.BrokerID) (
 	b := &broker{quorumLost: make(chan struct{}), led: make(chan struct{})}
 	id := b.TopicPartition().Topic
 	var err error
-	b.img, _, err = image.Empty().Apply(image.Position{Index: 1, Term: 1}, command.Command{Level: 1, ControllerEpoch: 1, Records: []command.Record{
-		command.ControllerStarted{Node: 2},
-		command.TopicCreated{ID: id, Name: "t", Partitions: 1},
-		command.PartitionsAdded{Topic: id, Total: 1, Partitions: []command.NewPartition{{Leader: leader, Replicas: []cluster.BrokerID{1, 2}, ISR: isr}}},
-	}})
+	b.img, _, err = image.Empty().Apply(image.Position{Index: 1, Term: 1}, command.Command{
+		Level:           1,
+		ControllerEpoch: 1,
+		Records: []command.Record{
+			command.ControllerStarted{Node: 2},
+			command.TopicCreated{ID: id, Name: "t", Partitions: 1},
+			command.PartitionsAdded{Topic: id, Total: 1, Partitions: []command.NewPartition{{Leader: leader, Replicas: []cluster.BrokerID{1, 2}, ISR: isr}}},
+		},
+	})
 	require.NoError(t, err)
 	return b, HandoverConfig{Self: 1, Metadata: b, Replicas: slices.Values([]Replica{b}), Roles: b, Disks: b, Logger: slog.New(slog.DiscardHandler)}
 }

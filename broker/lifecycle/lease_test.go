@@ -62,22 +62,31 @@ func withFeaturesAndLease(t *testing.T, features map[string]request.FeatureRange
 	on := func(ids ...cluster.BrokerID) command.NewPartition {
 		return command.NewPartition{Leader: ids[0], Replicas: ids, ISR: ids, Dirs: make([]cluster.DirectoryID, len(ids))}
 	}
-	img, _, err := image.Empty().Apply(image.Position{Index: 1, Term: 1}, command.Command{Level: 1, ControllerEpoch: 1, Records: []command.Record{
-		command.ControllerStarted{Node: 2},
-		command.BrokerRegistered{ID: 2},
-		command.BrokerState{ID: 2, Epoch: 1},
-		command.TopicCreated{ID: replicated.Topic, Name: "t", Partitions: 3},
-		command.PartitionsAdded{Topic: replicated.Topic, Total: 3, Partitions: []command.NewPartition{on(1, 2, 3), on(1), on(2, 1)}},
-	}})
+	img, _, err := image.Empty().Apply(image.Position{Index: 1, Term: 1}, command.Command{
+		Level:           1,
+		ControllerEpoch: 1,
+		Records: []command.Record{
+			command.ControllerStarted{Node: 2},
+			command.BrokerRegistered{ID: 2},
+			command.BrokerState{ID: 2, Epoch: 1},
+			command.TopicCreated{ID: replicated.Topic, Name: "t", Partitions: 3},
+			command.PartitionsAdded{Topic: replicated.Topic, Total: 3, Partitions: []command.NewPartition{on(1, 2, 3), on(1), on(2, 1)}},
+		},
+	})
 	require.NoError(t, err)
 	synctest.Test(t, func(t *testing.T) {
 		c := &fakeCluster{img: img, elected: make(chan struct{}), failed: make(chan error, 1)}
 		l := Start(Config{
-			Submit: c, Cluster: c, Registration: request.RegisterBroker{Broker: 1, Features: features},
-			HeartbeatEvery: session - time.Second, RequestTimeout: session / 2,
-			Activate: func(cluster.BrokerEpoch) {}, AppliedIndex: func() uint64 { return 42 },
-			OfflineDirs: func() []cluster.DirectoryID { return nil }, Failed: func(err error) { c.failed <- err },
-			Logger: slog.New(slog.NewTextHandler(&c.log, nil)),
+			Submit:         c,
+			Cluster:        c,
+			Registration:   request.RegisterBroker{Broker: 1, Features: features},
+			HeartbeatEvery: session - time.Second,
+			RequestTimeout: session / 2,
+			Activate:       func(cluster.BrokerEpoch) {},
+			AppliedIndex:   func() uint64 { return 42 },
+			OfflineDirs:    func() []cluster.DirectoryID { return nil },
+			Failed:         func(err error) { c.failed <- err },
+			Logger:         slog.New(slog.NewTextHandler(&c.log, nil)),
 		})
 		defer l.Close()
 		require.False(t, l.Leads(replicated))

@@ -70,8 +70,11 @@ type rig struct {
 func start(ctl *fakeController) *rig {
 	r := &rig{ctl: ctl}
 	r.l = Start(Config{
-		Submit: ctl, Registration: request.RegisterBroker{Broker: 1, PreviousEpoch: cluster.NoBrokerEpoch},
-		HeartbeatEvery: 2 * time.Second, RequestTimeout: time.Second, RegistrationTimeout: time.Minute,
+		Submit:              ctl,
+		Registration:        request.RegisterBroker{Broker: 1, PreviousEpoch: cluster.NoBrokerEpoch},
+		HeartbeatEvery:      2 * time.Second,
+		RequestTimeout:      time.Second,
+		RegistrationTimeout: time.Minute,
 		Activate: func(e cluster.BrokerEpoch) {
 			r.mu.Lock()
 			defer r.mu.Unlock()

@@ -65,10 +65,15 @@ func withLinks(t *testing.T, delay time.Duration, test func(*testing.T, *fakeLin
 			c.register(id + 1)
 		}
 		l := Start(Config{
-			Submit: c, Cluster: c, Ping: c.ping, Registration: request.RegisterBroker{Broker: 1},
-			HeartbeatEvery: 500 * time.Millisecond, RequestTimeout: session / 2,
-			Activate: func(cluster.BrokerEpoch) {}, AppliedIndex: func() uint64 { return 42 },
-			OfflineDirs: func() []cluster.DirectoryID { return nil },
+			Submit:         c,
+			Cluster:        c,
+			Ping:           c.ping,
+			Registration:   request.RegisterBroker{Broker: 1},
+			HeartbeatEvery: 500 * time.Millisecond,
+			RequestTimeout: session / 2,
+			Activate:       func(cluster.BrokerEpoch) {},
+			AppliedIndex:   func() uint64 { return 42 },
+			OfflineDirs:    func() []cluster.DirectoryID { return nil },
 		})
 		defer l.Close()
 		test(t, c, l)

@@ -57,8 +57,12 @@ type stateMachine struct {
 
 func newMachine(cfg Config, now time.Time) *stateMachine {
 	return &stateMachine{
-		registration: cfg.Registration, heartbeatEvery: cfg.HeartbeatEvery, registerWithin: cfg.RegistrationTimeout,
-		leased: cfg.Cluster != nil, began: now, epoch: cluster.NoBrokerEpoch,
+		registration:   cfg.Registration,
+		heartbeatEvery: cfg.HeartbeatEvery,
+		registerWithin: cfg.RegistrationTimeout,
+		leased:         cfg.Cluster != nil,
+		began:          now,
+		epoch:          cluster.NoBrokerEpoch,
 	}
 }
 

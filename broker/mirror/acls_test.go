@@ -41,9 +41,13 @@ func TestACLPlan(t *testing.T) {
 		"promoted":                {source: "!promoted", copied: "promoted"},
 	} {
 		plan := ACLScope{
-			Selection: selection, Mirrored: []string{"offers", "orders"}, Promoted: []string{"promoted"}, Foreign: []string{"own"}, Copied: topicACLs(c.copied),
-			Local:  topicACLs(c.copied + " " + c.local),
-			Exists: func(a access.ACL) bool { return slices.Contains(topicACLs(c.copied+" "+c.local), a) },
+			Selection: selection,
+			Mirrored:  []string{"offers", "orders"},
+			Promoted:  []string{"promoted"},
+			Foreign:   []string{"own"},
+			Copied:    topicACLs(c.copied),
+			Local:     topicACLs(c.copied + " " + c.local),
+			Exists:    func(a access.ACL) bool { return slices.Contains(topicACLs(c.copied+" "+c.local), a) },
 		}.Plan(topicACLs(c.source))
 		require.ElementsMatch(t, topicACLs(c.add), plan.Add, name)
 		require.ElementsMatch(t, topicACLs(c.remove), plan.Remove, name)

@@ -26,8 +26,12 @@ func TestNotesNameWhatOnlyTheSourceHas(t *testing.T) {
 	quota := access.Quota{Entity: access.Entity{User: access.NameOf("shop"), ClientID: access.DefaultName}, Key: access.ProducerByteRate, Value: 1 << 30}
 	settings := map[string]string{"share.delivery.count.limit": "3"}
 	v := Inventory{
-		Groups: []string{"billing", "audit"}, Users: []User{{"shop", access.SCRAMSHA512}}, ACLs: []access.ACL{acl, denial}, Quotas: []access.Quota{quota},
-		GroupConfigs: []GroupConfig{{"workers", settings}}, HasSchemas: true,
+		Groups:        []string{"billing", "audit"},
+		Users:         []User{{"shop", access.SCRAMSHA512}},
+		ACLs:          []access.ACL{acl, denial},
+		Quotas:        []access.Quota{quota},
+		GroupConfigs:  []GroupConfig{{"workers", settings}},
+		HasSchemas:    true,
 		BrokerConfigs: []BrokerConfig{{"log.retention.ms", "12345"}, {"min.insync.replicas", "1"}, {"leader.replication.throttled.rate", "5"}},
 	}
 	text := textOf(v.Notes(emptyDestination(t, "", "billing")))
@@ -86,8 +90,11 @@ func TestTopicNotes(t *testing.T) {
 	here := emptyDestination(t, "logs", "")
 	here.Topics = map[string]CopiedTopic{"orders": {Replicas: 1, Overrides: map[string]string{"segment.ms": "5"}}, "plain": {Replicas: 3}, "promoted": {}}
 	text := textOf(TopicNotes(map[string]SourceTopic{
-		"orders": {Partitions: three, UncopiedConfigs: own}, "promoted": {Partitions: three, UncopiedConfigs: own},
-		"plain": {Partitions: three}, "logs": {Partitions: three}, "__remote_log_metadata": {Partitions: three},
+		"orders":                {Partitions: three, UncopiedConfigs: own},
+		"promoted":              {Partitions: three, UncopiedConfigs: own},
+		"plain":                 {Partitions: three},
+		"logs":                  {Partitions: three},
+		"__remote_log_metadata": {Partitions: three},
 	}, here))
 	for _, want := range []string{"3 of the 4 topics", "offsets: logs;", "copied: orders (min.insync.replicas=2);", "source: orders (1, not 3);"} {
 		require.Contains(t, text, want)

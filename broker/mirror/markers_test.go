@@ -32,8 +32,14 @@ func TestMarkerIsKept(t *testing.T) {
 		"no retention":                {func(q *MarkerQuestion) { q.DeleteRetention = 0 }, false},
 	} {
 		q := MarkerQuestion{
-			LastBatch: 10, LogEnd: 20, Broker: 1, Epoch: 5, Cleaner: SourceCleaner{KeepsMarkers: true}, DeleteRetention: time.Hour, SyncedAt: longAgo,
-			Served: &request.SourceLeader{Broker: 1, Epoch: 5, From: 10, End: 100, SinceMs: now.Add(-50 * time.Minute).UnixMilli()},
+			LastBatch:       10,
+			LogEnd:          20,
+			Broker:          1,
+			Epoch:           5,
+			Cleaner:         SourceCleaner{KeepsMarkers: true},
+			DeleteRetention: time.Hour,
+			SyncedAt:        longAgo,
+			Served:          &request.SourceLeader{Broker: 1, Epoch: 5, From: 10, End: 100, SinceMs: now.Add(-50 * time.Minute).UnixMilli()},
 		}
 		c.change(&q)
 		require.Equal(t, c.kept, q.MarkerIsKept(now), name)

@@ -134,8 +134,14 @@ func (t Topic) Status(states States, detached bool) TopicStatus {
 			p.LagSeconds = -1 // the leader knows only how long it has tried, and the copy may be much older
 		}
 		s.Partitions = append(s.Partitions, PartitionLag{
-			Partition: int32(i), Leader: leader, HighWatermark: p.HighWatermark, SourceEnd: p.SourceEnd,
-			Lag: p.Lag, LagSeconds: p.LagSeconds, Skipped: max(p.Skipped, t.Skipped[int32(i)]), Reason: p.Reason,
+			Partition:     int32(i),
+			Leader:        leader,
+			HighWatermark: p.HighWatermark,
+			SourceEnd:     p.SourceEnd,
+			Lag:           p.Lag,
+			LagSeconds:    p.LagSeconds,
+			Skipped:       max(p.Skipped, t.Skipped[int32(i)]),
+			Reason:        p.Reason,
 		})
 		s.Lag = unlessUnknown(s.Lag+p.Lag, s.Lag, p.Lag)
 		s.LagSeconds = unlessUnknown(max(s.LagSeconds, p.LagSeconds), s.LagSeconds, p.LagSeconds)

@@ -136,10 +136,16 @@ func (w *world) startBroker(id cluster.BrokerID) {
 		},
 	})
 	c := New(Config{
-		Self: id, Metadata: w, Submit: w.submit, Mesh: mesh, Sources: sources, Schemas: w, CopyOffsets: w.copyOffsets,
-		States:   func(string) []mirror.PartitionState { return w.states(id) },
-		Writable: func(tp cluster.TopicPartition) bool { return w.writable(id, tp) },
-		Logger:   slog.New(slog.DiscardHandler),
+		Self:        id,
+		Metadata:    w,
+		Submit:      w.submit,
+		Mesh:        mesh,
+		Sources:     sources,
+		Schemas:     w,
+		CopyOffsets: w.copyOffsets,
+		States:      func(string) []mirror.PartitionState { return w.states(id) },
+		Writable:    func(tp cluster.TopicPartition) bool { return w.writable(id, tp) },
+		Logger:      slog.New(slog.DiscardHandler),
 	})
 	w.brokers[id] = c
 	w.t.Cleanup(func() {
@@ -361,7 +367,13 @@ func (w *world) serveSource(conn net.Conn) {
 }
 
 var sourceVersions = map[kmsg.Key]int16{
-	kmsg.ApiVersions: 4, kmsg.Metadata: 7, kmsg.DescribeConfigs: 2, kmsg.ListOffsets: 3, kmsg.ListGroups: 2, kmsg.FindCoordinator: 2, kmsg.OffsetFetch: 5,
+	kmsg.ApiVersions:     4,
+	kmsg.Metadata:        7,
+	kmsg.DescribeConfigs: 2,
+	kmsg.ListOffsets:     3,
+	kmsg.ListGroups:      2,
+	kmsg.FindCoordinator: 2,
+	kmsg.OffsetFetch:     5,
 	kmsg.DescribeCluster: 0,
 }
 

@@ -118,8 +118,14 @@ func (c *Coordinator) localLeftBehind(ctx context.Context, req PromotionRequest)
 func destination(img *image.Image, m request.Mirror, req PromotionRequest) (mirror.Destination, error) {
 	selection, err := mirror.NewSelection(m.Topics, m.Exclude, m.Groups)
 	here := mirror.Destination{
-		Selection: selection, CopiesACLs: m.ACLs, CopiesSchemas: m.Schemas != "", Chosen: req.includes, Topics: map[string]mirror.CopiedTopic{},
-		Access: img.Access(), ClusterConfigs: img.BrokerConfig(cluster.NoBroker), GroupConfigs: img.GroupConfig,
+		Selection:      selection,
+		CopiesACLs:     m.ACLs,
+		CopiesSchemas:  m.Schemas != "",
+		Chosen:         req.includes,
+		Topics:         map[string]mirror.CopiedTopic{},
+		Access:         img.Access(),
+		ClusterConfigs: img.BrokerConfig(cluster.NoBroker),
+		GroupConfigs:   img.GroupConfig,
 	}
 	for _, name := range img.PromotedTopics(m.Name) {
 		here.Topics[name] = mirror.CopiedTopic{}

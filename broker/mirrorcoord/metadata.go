@@ -91,7 +91,11 @@ func deleteRetentionOf(configs map[string]string) time.Duration {
 
 func mirrorTopic(t *image.Topic) mirror.Topic {
 	m := mirror.Topic{
-		Name: t.Name, ID: t.ID, SourceID: t.MirrorSourceID(), Stopped: t.MirrorStopped(), SyncedAt: t.MirrorSyncedAt(),
+		Name:            t.Name,
+		ID:              t.ID,
+		SourceID:        t.MirrorSourceID(),
+		Stopped:         t.MirrorStopped(),
+		SyncedAt:        t.MirrorSyncedAt(),
 		Compacted:       strings.Contains(t.Configs["cleanup.policy"], "compact"),
 		DeleteRetention: deleteRetentionOf(t.Configs),
 	}

@@ -210,9 +210,12 @@ func (r *round) copyACLs(ctx context.Context, img *image.Image, newTopics []stri
 func (r *round) aclScope(img *image.Image, newTopics []string) mirror.ACLScope {
 	name := r.settings.Name
 	s := mirror.ACLScope{
-		Selection: r.selection, Mirrored: slices.Clone(newTopics), Promoted: img.PromotedTopics(name), Copied: img.CopiedACLs(name),
-		Local:  slices.Collect(img.Access().ACLs.All()),
-		Exists: func(a access.ACL) bool { return slices.Contains(img.Access().Find(access.Filter{ACL: a}), a) },
+		Selection: r.selection,
+		Mirrored:  slices.Clone(newTopics),
+		Promoted:  img.PromotedTopics(name),
+		Copied:    img.CopiedACLs(name),
+		Local:     slices.Collect(img.Access().ACLs.All()),
+		Exists:    func(a access.ACL) bool { return slices.Contains(img.Access().Find(access.Filter{ACL: a}), a) },
 	}
 	for t := range img.Topics() {
 		_, promoted := slices.BinarySearch(s.Promoted, t.Name)

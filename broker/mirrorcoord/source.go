@@ -271,8 +271,13 @@ func (s sourceReader) acls(ctx context.Context) (acls []access.ACL, err error) {
 	for _, r := range resp.Resources {
 		for _, a := range r.ACLs {
 			acls = append(acls, access.ACL{
-				Resource: access.ResourceType(r.ResourceType), Pattern: access.PatternType(r.ResourcePatternType), Name: r.ResourceName,
-				Principal: a.Principal, Host: a.Host, Operation: access.Operation(a.Operation), Permission: access.Permission(a.PermissionType),
+				Resource:   access.ResourceType(r.ResourceType),
+				Pattern:    access.PatternType(r.ResourcePatternType),
+				Name:       r.ResourceName,
+				Principal:  a.Principal,
+				Host:       a.Host,
+				Operation:  access.Operation(a.Operation),
+				Permission: access.Permission(a.PermissionType),
 			})
 		}
 	}

@@ -32,11 +32,15 @@ type LogState struct {
 func (p *Partition) LogState() LogState {
 	r, b := p.role.Load(), p.bounds()
 	return LogState{
-		LeaderEpoch: r.LeaderEpoch, Leading: r.leading && p.checkOnline() == nil,
-		LogStartOffset: b.start, HighWatermark: b.highWatermark, LogEndOffset: b.end,
+		LeaderEpoch:              r.LeaderEpoch,
+		Leading:                  r.leading && p.checkOnline() == nil,
+		LogStartOffset:           b.start,
+		HighWatermark:            b.highWatermark,
+		LogEndOffset:             b.end,
 		CompactedTombstonesBelow: p.log.log.Load().CompactedTombstonesBelow(),
 		Cuts:                     p.log.changes.Load(),
-		MaxMessageBytes:          int(p.settings.Load().MaxMessageBytes), Offline: p.checkOnline(),
+		MaxMessageBytes:          int(p.settings.Load().MaxMessageBytes),
+		Offline:                  p.checkOnline(),
 	}
 }
 

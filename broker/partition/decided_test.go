@@ -25,7 +25,11 @@ func TestDecidedRecordsAreReadWhateverTheRole(t *testing.T) {
 	}
 	st := f.p.LogState()
 	require.Equal(t, LogState{
-		LeaderEpoch: 1, Leading: true, HighWatermark: 20, LogEndOffset: 20, MaxMessageBytes: int(settings.MaxMessageBytes),
+		LeaderEpoch:     1,
+		Leading:         true,
+		HighWatermark:   20,
+		LogEndOffset:    20,
+		MaxMessageBytes: int(settings.MaxMessageBytes),
 	}, st)
 	offsets := func(b []byte) []cluster.Offset {
 		var out []cluster.Offset
@@ -72,7 +76,10 @@ func TestDecidedRecordsAreReadWhateverTheRole(t *testing.T) {
 func TestNothingUndecidedIsRead(t *testing.T) {
 	f := newFixture(t, testSettings())
 	require.NoError(t, become(context.Background(), f.p, Leadership{
-		Leader: self, LeaderEpoch: 3, Replicas: []cluster.BrokerID{self, 2}, ISR: []cluster.BrokerID{self, 2},
+		Leader:      self,
+		LeaderEpoch: 3,
+		Replicas:    []cluster.BrokerID{self, 2},
+		ISR:         []cluster.BrokerID{self, 2},
 	}))
 	_, commit, err := f.p.Append(AppendRequest{Records: f.batch(3), CurrentLeaderEpoch: 3, RequiredAcks: -1, Origin: FromCoordinator})
 	require.NoError(t, err)

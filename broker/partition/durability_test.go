@@ -330,7 +330,11 @@ func TestAppendsThatAreFlushedLater(t *testing.T) {
 	later := func() {
 		t.Helper()
 		_, commit, err := f.p.Append(AppendRequest{
-			Records: f.batch(1), CurrentLeaderEpoch: cluster.NoLeaderEpoch, RequiredAcks: -1, Origin: FromCoordinator, FlushLater: true,
+			Records:            f.batch(1),
+			CurrentLeaderEpoch: cluster.NoLeaderEpoch,
+			RequiredAcks:       -1,
+			Origin:             FromCoordinator,
+			FlushLater:         true,
 		})
 		require.NoError(t, err)
 		require.Nil(t, commit)

@@ -51,8 +51,14 @@ func (p *Partition) FetchPosition() (FetchPosition, bool) {
 	}
 	b := p.bounds()
 	at := FetchPosition{
-		Leader: r.Leader, LeaderEpoch: r.LeaderEpoch, Offset: b.end, LastEpoch: cluster.NoLeaderEpoch,
-		LogStartOffset: b.start, HighWatermark: b.highWatermark, Unsynced: p.fetchPositionNeedsSync(b), Bucket: p.settings.Load().Bucket,
+		Leader:         r.Leader,
+		LeaderEpoch:    r.LeaderEpoch,
+		Offset:         b.end,
+		LastEpoch:      cluster.NoLeaderEpoch,
+		LogStartOffset: b.start,
+		HighWatermark:  b.highWatermark,
+		Unsynced:       p.fetchPositionNeedsSync(b),
+		Bucket:         p.settings.Load().Bucket,
 	}
 	if epoch, ok := p.log.EpochAt(b.end - 1); ok && b.start < b.end && !planted.On(planted.SkipTruncation) {
 		at.LastEpoch = epoch

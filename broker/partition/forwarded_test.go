@@ -17,7 +17,10 @@ func arrive(t *testing.T, receiver *Partition, b recordbatch.Batch) func(leader 
 	require.NoError(t, err)
 	return func(leader *Partition) error {
 		_, _, err := leader.Append(AppendRequest{
-			Records: prepared.Records, CurrentLeaderEpoch: cluster.NoLeaderEpoch, RequiredAcks: 1, Forwarded: &Forwarded{Arrival: prepared.Arrival},
+			Records:            prepared.Records,
+			CurrentLeaderEpoch: cluster.NoLeaderEpoch,
+			RequiredAcks:       1,
+			Forwarded:          &Forwarded{Arrival: prepared.Arrival},
 		})
 		return err
 	}

@@ -35,11 +35,22 @@ var startTime = time.UnixMilli(1_700_000_000_000)
 
 func testSettings() config.Topic {
 	return config.Topic{
-		CleanupPolicy: config.CleanupDelete, RetentionTime: config.Forever, RetentionBytes: config.Unlimited,
-		LocalRetentionTime: config.Forever, LocalRetentionBytes: config.Unlimited,
-		SegmentBytes: 1 << 20, SegmentAge: 7 * 24 * time.Hour, IndexBytes: 1 << 20, IndexInterval: 4096,
-		FlushMessages: config.Unlimited, FlushInterval: config.Forever, MaxMessageBytes: 1 << 20,
-		TimestampBeforeMax: config.Forever, TimestampAfterMax: time.Hour, MinInsyncReplicas: 1, FileDeleteDelay: time.Minute,
+		CleanupPolicy:       config.CleanupDelete,
+		RetentionTime:       config.Forever,
+		RetentionBytes:      config.Unlimited,
+		LocalRetentionTime:  config.Forever,
+		LocalRetentionBytes: config.Unlimited,
+		SegmentBytes:        1 << 20,
+		SegmentAge:          7 * 24 * time.Hour,
+		IndexBytes:          1 << 20,
+		IndexInterval:       4096,
+		FlushMessages:       config.Unlimited,
+		FlushInterval:       config.Forever,
+		MaxMessageBytes:     1 << 20,
+		TimestampBeforeMax:  config.Forever,
+		TimestampAfterMax:   time.Hour,
+		MinInsyncReplicas:   1,
+		FileDeleteDelay:     time.Minute,
 	}
 }
 
@@ -143,8 +154,12 @@ func (f *fixture) try(b []byte, acks int16) (AppendResult, error) {
 
 func consumer(offset cluster.Offset) ReadRequest {
 	return ReadRequest{
-		Offset: offset, MaxBytes: 1 << 20, MinOneBatch: true, Replica: cluster.NoBroker,
-		CurrentLeaderEpoch: cluster.NoLeaderEpoch, LastFetchedEpoch: cluster.NoLeaderEpoch,
+		Offset:             offset,
+		MaxBytes:           1 << 20,
+		MinOneBatch:        true,
+		Replica:            cluster.NoBroker,
+		CurrentLeaderEpoch: cluster.NoLeaderEpoch,
+		LastFetchedEpoch:   cluster.NoLeaderEpoch,
 	}
 }
 

@@ -17,7 +17,11 @@ func (f *fixture) fetch(offset, tombstonesBelow cluster.Offset) {
 	b.SetBaseOffset(offset)
 	b.SetPartitionLeaderEpoch(1)
 	require.NoError(f.t, f.p.AppendFetched(Fetched{
-		LeaderEpoch: 5, Offset: f.p.LogEndOffset(), Records: b, HighWatermark: offset + 10, TombstonesBelow: tombstonesBelow,
+		LeaderEpoch:     5,
+		Offset:          f.p.LogEndOffset(),
+		Records:         b,
+		HighWatermark:   offset + 10,
+		TombstonesBelow: tombstonesBelow,
 	}))
 }
 

@@ -255,10 +255,13 @@ func (p *Partition) SetConfig(settings config.Topic) {
 // LogSettings derives the local log's settings from a topic's configuration.
 func LogSettings(t config.Topic) locallog.Settings {
 	s := locallog.Settings{
-		SegmentBytes: t.SegmentBytes, SegmentAge: t.SegmentAge, SegmentJitter: t.SegmentJitter,
-		IndexBytes: int(t.IndexBytes), IndexIntervalBytes: int(t.IndexInterval),
-		FileDeleteDelay: t.FileDeleteDelay,
-		KeepInventory:   !t.Tiered, // a tiered log has no gaps, and the catalog knows its start
+		SegmentBytes:       t.SegmentBytes,
+		SegmentAge:         t.SegmentAge,
+		SegmentJitter:      t.SegmentJitter,
+		IndexBytes:         int(t.IndexBytes),
+		IndexIntervalBytes: int(t.IndexInterval),
+		FileDeleteDelay:    t.FileDeleteDelay,
+		KeepInventory:      !t.Tiered, // a tiered log has no gaps, and the catalog knows its start
 	}
 	switch { // the active segment is never compacted
 	case t.TierCompacted && t.MaxCompactionLag < config.Forever:

@@ -115,7 +115,11 @@ func (p *Partition) readLocal(req ReadRequest) (ReadResult, error) {
 		switch {
 		case err == nil:
 			return p.withWatermarks(req, b, ReadResult{
-				Regions: slice.Regions, Bytes: int(slice.Bytes), NextOffset: slice.NextOffset, More: slice.NextOffset < bound, Aborted: slice.Aborted,
+				Regions:    slice.Regions,
+				Bytes:      int(slice.Bytes),
+				NextOffset: slice.NextOffset,
+				More:       slice.NextOffset < bound,
+				Aborted:    slice.Aborted,
 			}), nil
 		case errors.Is(err, locallog.ErrNotLocal), errors.Is(err, locallog.ErrOffsetOutOfRange):
 			continue // trimmed since the bounds were taken
@@ -177,8 +181,13 @@ func (p *Partition) ReadRemote(ctx context.Context, req ReadRequest) (ReadResult
 		}
 		bound := b.visibleEnd(req.Replica, req.ReadCommitted)
 		slice, err := p.cfg.Remote.Read(ctx, p.cfg.TopicPartition, RemoteRead{
-			Offset: req.Offset, Bound: bound, MaxBytes: req.MaxBytes, MinOneBatch: req.MinOneBatch,
-			Committed: req.ReadCommitted && req.Replica < 0, SkipEmptied: req.Replica < 0, LocalFrom: p.firstLocalReadOffset(),
+			Offset:      req.Offset,
+			Bound:       bound,
+			MaxBytes:    req.MaxBytes,
+			MinOneBatch: req.MinOneBatch,
+			Committed:   req.ReadCommitted && req.Replica < 0,
+			SkipEmptied: req.Replica < 0,
+			LocalFrom:   p.firstLocalReadOffset(),
 		})
 		if errors.Is(err, ErrOffsetOutOfRange) {
 			p.refreshLogStart()
@@ -192,7 +201,12 @@ func (p *Partition) ReadRemote(ctx context.Context, req ReadRequest) (ReadResult
 			continue
 		}
 		return p.withWatermarks(req, b, ReadResult{
-			Regions: slice.Regions, Bytes: slice.Bytes, NextOffset: slice.NextOffset, More: slice.NextOffset < bound, Aborted: slice.Aborted, Tier: Remote,
+			Regions:    slice.Regions,
+			Bytes:      slice.Bytes,
+			NextOffset: slice.NextOffset,
+			More:       slice.NextOffset < bound,
+			Aborted:    slice.Aborted,
+			Tier:       Remote,
 		}), nil
 	}
 	return ReadResult{}, p.offsetNotFoundError(req.Offset)

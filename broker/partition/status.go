@@ -38,12 +38,23 @@ func (p *Partition) BytesToReplicate() (bytes int64) {
 func (p *Partition) Status() Status {
 	r, b := p.role.Load(), p.bounds()
 	s := Status{
-		Topic: p.cfg.Topic, Partition: p.cfg.TopicPartition,
-		Leader: r.Leader, LeaderEpoch: r.LeaderEpoch, Leading: r.leading,
-		Tiered: p.settings.Load().Tiered, Remote: p.tiered(),
-		LogStartOffset: b.start, LocalLogStartOffset: p.log.LocalStartOffset(), RemoteEndOffset: p.remoteEnd(),
-		LastStableOffset: b.stable, HighWatermark: b.highWatermark, FlushedOffset: p.log.FlushedOffset(), LogEndOffset: b.end,
-		LocalBytes: p.log.Bytes(), Segments: p.log.Segments(), Offline: p.checkOnline(),
+		Topic:               p.cfg.Topic,
+		Partition:           p.cfg.TopicPartition,
+		Leader:              r.Leader,
+		LeaderEpoch:         r.LeaderEpoch,
+		Leading:             r.leading,
+		Tiered:              p.settings.Load().Tiered,
+		Remote:              p.tiered(),
+		LogStartOffset:      b.start,
+		LocalLogStartOffset: p.log.LocalStartOffset(),
+		RemoteEndOffset:     p.remoteEnd(),
+		LastStableOffset:    b.stable,
+		HighWatermark:       b.highWatermark,
+		FlushedOffset:       p.log.FlushedOffset(),
+		LogEndOffset:        b.end,
+		LocalBytes:          p.log.Bytes(),
+		Segments:            p.log.Segments(),
+		Offline:             p.checkOnline(),
 	}
 	if p.cfg.Remote != nil {
 		s.RemoteBytes = p.cfg.Remote.LiveBytes(p.cfg.TopicPartition)

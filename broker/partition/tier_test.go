@@ -54,7 +54,10 @@ func (f *fixture) requireContinuesTier() {
 
 func TestLeaderComparesWithTheTierByEpoch(t *testing.T) {
 	for name, epochs := range map[string][]cluster.LeaderEpoch{
-		"short": {1}, "as long": {1, 1, 1}, "longer": {1, 2, 2, 2}, "later epoch": {1, 4, 4, 4},
+		"short":       {1},
+		"as long":     {1, 1, 1},
+		"longer":      {1, 2, 2, 2},
+		"later epoch": {1, 4, 4, 4},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := tieredLog(t, epochs...)

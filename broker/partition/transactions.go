@@ -37,8 +37,11 @@ func (m Marker) Request(timestamp int64) AppendRequest {
 	}
 	options := recordbatch.Options{Producer: &recordbatch.Producer{ID: m.ProducerID, Epoch: m.ProducerEpoch}}
 	return AppendRequest{
-		Records: recordbatch.NewMarkerBatch(options, timestamp, control), TxnVersion: m.TxnVersion,
-		CurrentLeaderEpoch: cluster.NoLeaderEpoch, RequiredAcks: -1, Origin: FromCoordinator,
+		Records:            recordbatch.NewMarkerBatch(options, timestamp, control),
+		TxnVersion:         m.TxnVersion,
+		CurrentLeaderEpoch: cluster.NoLeaderEpoch,
+		RequiredAcks:       -1,
+		Origin:             FromCoordinator,
 	}
 }
 

@@ -76,7 +76,10 @@ func TestDeletionInsideATransactionMovesTheStableOffsetOnceReplicated(t *testing
 		require.NoError(t, err)
 		expect := func(stable cluster.Offset, refusal error) {
 			listed, err := a.ListOffset(t.Context(), ListOffsetRequest{
-				Timestamp: LatestTimestamp, ReadCommitted: true, Replica: cluster.NoBroker, CurrentLeaderEpoch: cluster.NoLeaderEpoch,
+				Timestamp:          LatestTimestamp,
+				ReadCommitted:      true,
+				Replica:            cluster.NoBroker,
+				CurrentLeaderEpoch: cluster.NoLeaderEpoch,
 			})
 			require.ErrorIs(t, err, refusal)
 			require.Equal(t, stable, listed.Offset)

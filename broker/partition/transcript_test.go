@@ -238,9 +238,13 @@ func scriptMarker(f *fixture, d *datadriven.TestData, arg func(string, int64) in
 
 func scriptRead(f *fixture, d *datadriven.TestData, arg func(string, int64) int64) (string, error) {
 	req := ReadRequest{
-		Offset: cluster.Offset(arg("offset", 0)), MaxBytes: int(arg("max", 1<<20)), MinOneBatch: true, ReadCommitted: d.HasArg("committed"),
-		CurrentLeaderEpoch: cluster.LeaderEpoch(arg("epoch", -1)), LastFetchedEpoch: cluster.LeaderEpoch(arg("last-epoch", -1)),
-		Replica: cluster.BrokerID(arg("replica", -1)),
+		Offset:             cluster.Offset(arg("offset", 0)),
+		MaxBytes:           int(arg("max", 1<<20)),
+		MinOneBatch:        true,
+		ReadCommitted:      d.HasArg("committed"),
+		CurrentLeaderEpoch: cluster.LeaderEpoch(arg("epoch", -1)),
+		LastFetchedEpoch:   cluster.LeaderEpoch(arg("last-epoch", -1)),
+		Replica:            cluster.BrokerID(arg("replica", -1)),
 	}
 	r, err := f.p.Read(req)
 	if err != nil {

@@ -95,9 +95,19 @@ func (tr *trio) open(m *member, crash *disktest.Crash, saved Checkpoints) {
 	log, err := locallog.Open(locallog.Config{FS: m.fs, Dir: dir, Settings: LogSettings(tr.settings), LogStart: saved.LogStart, RecoveryPoint: saved.RecoveryPoint, Logger: slog.New(&tr.alarms)})
 	require.NoError(tr.t, err)
 	m.Partition = New(Config{
-		TopicPartition: testTP, Topic: "t", Self: m.id, Settings: tr.settings, Log: log, HighWatermark: saved.HighWatermark,
-		Checkpoint: m, Lower: m.lower, ISR: tr, Counters: &tr.counters, Logger: slog.New(&tr.alarms), DiskFull: func() bool { return m.full },
-		OnChange: func() { m.changed.Store(true) },
+		TopicPartition: testTP,
+		Topic:          "t",
+		Self:           m.id,
+		Settings:       tr.settings,
+		Log:            log,
+		HighWatermark:  saved.HighWatermark,
+		Checkpoint:     m,
+		Lower:          m.lower,
+		ISR:            tr,
+		Counters:       &tr.counters,
+		Logger:         slog.New(&tr.alarms),
+		DiskFull:       func() bool { return m.full },
+		OnChange:       func() { m.changed.Store(true) },
 		Broker: func(id cluster.BrokerID) (cluster.BrokerEpoch, bool) {
 			tr.epochs.Lock()
 			defer tr.epochs.Unlock()
@@ -199,8 +209,14 @@ func (tr *trio) ask(m *member, maxBytes int) {
 	}
 	require.False(tr.t, at.Unsynced)
 	r, err := tr.members[at.Leader].Read(ReadRequest{
-		Offset: at.Offset, MaxBytes: maxBytes, MinOneBatch: true, CurrentLeaderEpoch: at.LeaderEpoch, LastFetchedEpoch: at.LastEpoch,
-		Replica: m.id, ReplicaEpoch: m.epoch, ReplicaLogStart: at.LogStartOffset,
+		Offset:             at.Offset,
+		MaxBytes:           maxBytes,
+		MinOneBatch:        true,
+		CurrentLeaderEpoch: at.LeaderEpoch,
+		LastFetchedEpoch:   at.LastEpoch,
+		Replica:            m.id,
+		ReplicaEpoch:       m.epoch,
+		ReplicaLogStart:    at.LogStartOffset,
 	})
 	records := bytesOf(tr.t, &r)
 	m.arrive = func() error {

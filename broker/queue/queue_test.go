@@ -145,8 +145,13 @@ func TestAppendAcks(t *testing.T) {
 		first, last int64
 		types       []int8
 	}{
-		"overlap": {6, 8, []int8{1}}, "backwards": {9, 8, []int8{1}}, "no type": {8, 8, nil}, "too few types": {8, 10, []int8{1, 1}},
-		"unknown type": {8, 8, []int8{5}}, "renewal": {8, 8, []int8{4}}, "overflow": {8, math.MaxInt64, []int8{1}},
+		"overlap":       {6, 8, []int8{1}},
+		"backwards":     {9, 8, []int8{1}},
+		"no type":       {8, 8, nil},
+		"too few types": {8, 10, []int8{1, 1}},
+		"unknown type":  {8, 8, []int8{5}},
+		"renewal":       {8, 8, []int8{4}},
+		"overflow":      {8, math.MaxInt64, []int8{1}},
 	} {
 		_, err := AppendAcks(acks, bad.first, bad.last, bad.types, false)
 		require.ErrorIs(t, err, ErrMalformedAcks, name)

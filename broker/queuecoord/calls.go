@@ -123,8 +123,12 @@ func (c call) appendTo(b []byte) []byte {
 
 func readCall(in *varint.Reader) call {
 	c := call{
-		kind: callKind(in.Byte()), key: group.QueueKey{Group: in.String(), Topic: in.ID(), Partition: in.Int32()}, epoch: cluster.LeaderEpoch(in.Int32()),
-		member: in.String(), number: in.Int(), offer: queue.Candidates{OffsetRange: readOffsetRange(in), MaxRecords: in.Int(), Exact: in.Bool(), ResponseHasRecords: in.Bool()},
+		kind:   callKind(in.Byte()),
+		key:    group.QueueKey{Group: in.String(), Topic: in.ID(), Partition: in.Int32()},
+		epoch:  cluster.LeaderEpoch(in.Int32()),
+		member: in.String(),
+		number: in.Int(),
+		offer:  queue.Candidates{OffsetRange: readOffsetRange(in), MaxRecords: in.Int(), Exact: in.Bool(), ResponseHasRecords: in.Bool()},
 	}
 	for range in.Count(2) {
 		c.offer.Batches = append(c.offer.Batches, readOffsetRange(in))

@@ -14,8 +14,14 @@ import (
 func TestCallsAndRepliesSurviveTheWire(t *testing.T) {
 	span := queue.OffsetRange{First: 3, End: 9}
 	c := call{
-		kind: kindRefresh, key: group.QueueKey{Group: "g", Topic: cluster.TopicID{1}, Partition: 2}, epoch: 4, member: "m", number: 5,
-		offer: queue.Candidates{OffsetRange: span, Batches: []queue.OffsetRange{span}, MaxRecords: 6, Exact: true}, acks: []queue.Ack{{OffsetRange: span, Type: queue.Reject}}, bytes: []byte("b"),
+		kind:   kindRefresh,
+		key:    group.QueueKey{Group: "g", Topic: cluster.TopicID{1}, Partition: 2},
+		epoch:  4,
+		member: "m",
+		number: 5,
+		offer:  queue.Candidates{OffsetRange: span, Batches: []queue.OffsetRange{span}, MaxRecords: 6, Exact: true},
+		acks:   []queue.Ack{{OffsetRange: span, Type: queue.Reject}},
+		bytes:  []byte("b"),
 	}
 	require.Equal(t, c, readCall(varint.NewReader(c.appendTo(nil))))
 	for _, err := range replyErrors {

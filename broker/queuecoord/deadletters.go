@@ -117,7 +117,10 @@ func (q *Queues) createDeadLetterTopic(ctx context.Context, name string) error {
 		}
 	}
 	res, err := q.cfg.Submit(ctx, request.CreateTopics{Topics: []request.NewTopic{{
-		Name: name, Partitions: -1, Replication: -1, Configs: map[string]string{deadLetterEnableKey: "true", "message.timestamp.type": "CreateTime"},
+		Name:        name,
+		Partitions:  -1,
+		Replication: -1,
+		Configs:     map[string]string{deadLetterEnableKey: "true", "message.timestamp.type": "CreateTime"},
 	}}})
 	if created, ok := res.(request.CreateTopicsResult); ok && len(created.Topics) == 1 {
 		err = created.Topics[0].Err
@@ -142,9 +145,14 @@ func (q *leaderQueue) writeDeadLetterBatch(img *image.Image, s group.ShareSettin
 	to := cluster.TopicPartition{Topic: target.ID, Partition: q.key.Partition % int32(len(target.Partitions))}
 	for countMax, copies := math.MaxInt, s.DeadLetterCopy; ; {
 		l := deadLetterBatch{
-			o: q, topic: topic.Name, copies: copies, needsKeys: limits.CleanupPolicy.Compact(), batch: recordbatch.NewBuilder(recordbatch.Options{}),
-			reads:    s.DeadLetterCopy || q.topicIsCompacted(),
-			countMax: countMax, bytesMax: int(min(int64(limits.MaxMessageBytes), int64(limits.SegmentBytes), deadLetterBytesMax)),
+			o:         q,
+			topic:     topic.Name,
+			copies:    copies,
+			needsKeys: limits.CleanupPolicy.Compact(),
+			batch:     recordbatch.NewBuilder(recordbatch.Options{}),
+			reads:     s.DeadLetterCopy || q.topicIsCompacted(),
+			countMax:  countMax,
+			bytesMax:  int(min(int64(limits.MaxMessageBytes), int64(limits.SegmentBytes), deadLetterBytesMax)),
 		}
 		err := l.fill(ctx, runs)
 		if len(l.covered)+len(l.gaps) == 0 {

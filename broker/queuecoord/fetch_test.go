@@ -28,8 +28,11 @@ func TestMinBytesHoldsBackOnlyAFetchThatCouldTakeEverything(t *testing.T) {
 				}
 				p, began := &FetchPartition{TopicPartition: k.jobs.TopicPartition()}, time.Now()
 				k.session("m").Fetch(k.Context(), &Fetch{
-					Parts: []*FetchPartition{p}, Want: FetchLimits{Records: c.records, Bytes: 50 << 20, MinOneBatch: true},
-					MinBytes: c.minBytes, Deadline: began.Add(time.Second), Attempt: func(try func()) { try() },
+					Parts:    []*FetchPartition{p},
+					Want:     FetchLimits{Records: c.records, Bytes: 50 << 20, MinOneBatch: true},
+					MinBytes: c.minBytes,
+					Deadline: began.Add(time.Second),
+					Attempt:  func(try func()) { try() },
 				})
 				(&partition.ReadResult{Regions: p.Regions}).Release()
 				require.NoError(k, p.Err)

@@ -37,8 +37,15 @@ type batchPosition struct {
 
 func readRequest(from cluster.Offset, maxBytes int, committed bool) partition.ReadRequest {
 	return partition.ReadRequest{
-		Offset: from, MaxBytes: maxBytes, MinOneBatch: true, ReadCommitted: committed, AnyReplica: true, PastEnd: true,
-		CurrentLeaderEpoch: cluster.NoLeaderEpoch, LastFetchedEpoch: cluster.NoLeaderEpoch, Replica: cluster.NoBroker,
+		Offset:             from,
+		MaxBytes:           maxBytes,
+		MinOneBatch:        true,
+		ReadCommitted:      committed,
+		AnyReplica:         true,
+		PastEnd:            true,
+		CurrentLeaderEpoch: cluster.NoLeaderEpoch,
+		LastFetchedEpoch:   cluster.NoLeaderEpoch,
+		Replica:            cluster.NoBroker,
 	}
 }
 

@@ -78,7 +78,12 @@ func bubble(t *testing.T, test func(k *kit), configs ...string) {
 		k.create("groups")
 		k.jobs = k.create("jobs", configs...)
 		k.q = New(Config{
-			Self: self, Watch: k, Groups: k, GroupsTopic: "groups", SessionsMax: 8, Mesh: peer.New(nil, peer.Identity{}),
+			Self:        self,
+			Watch:       k,
+			Groups:      k,
+			GroupsTopic: "groups",
+			SessionsMax: 8,
+			Mesh:        peer.New(nil, peer.Identity{}),
 			Replica: func(tp cluster.TopicPartition) (Replica, error) {
 				r, _ := k.replicas.Load(tp)
 				return r.(*replica), nil
@@ -86,7 +91,9 @@ func bubble(t *testing.T, test func(k *kit), configs ...string) {
 			TopicSettings: func(_ *image.Image, t *image.Topic) config.Topic {
 				return config.EffectiveTopic(config.Layers{Topic: t.Configs})
 			},
-			Leads: func(cluster.TopicPartition) bool { return true }, LimitHit: func(string) {}, Logger: slog.New(slog.DiscardHandler),
+			Leads:    func(cluster.TopicPartition) bool { return true },
+			LimitHit: func(string) {},
+			Logger:   slog.New(slog.DiscardHandler),
 		})
 		defer k.q.Close()
 		synctest.Wait()
@@ -125,7 +132,9 @@ func (k *kit) create(name string, configs ...string) *replica {
 	k.lead(r, 0)
 	k.replicas.Store(tp, r)
 	k.apply(command.TopicCreated{ID: tp.Topic, Name: name, Partitions: 1, Configs: own}, command.PartitionsAdded{
-		Topic: tp.Topic, Total: 1, Partitions: []command.NewPartition{{Leader: self, Replicas: alone, ISR: alone, Dirs: make([]cluster.DirectoryID, 1)}},
+		Topic:      tp.Topic,
+		Total:      1,
+		Partitions: []command.NewPartition{{Leader: self, Replicas: alone, ISR: alone, Dirs: make([]cluster.DirectoryID, 1)}},
 	})
 	return r
 }
@@ -232,7 +241,10 @@ func (k *kit) session(member string) *Session {
 func (k *kit) fetch(s *Session) string {
 	p := &FetchPartition{TopicPartition: k.jobs.TopicPartition()}
 	s.Fetch(k.Context(), &Fetch{
-		Parts: []*FetchPartition{p}, Want: FetchLimits{Records: 100, Bytes: 1 << 20, MinOneBatch: true}, Deadline: time.Now().Add(time.Second), Attempt: func(try func()) { try() },
+		Parts:    []*FetchPartition{p},
+		Want:     FetchLimits{Records: 100, Bytes: 1 << 20, MinOneBatch: true},
+		Deadline: time.Now().Add(time.Second),
+		Attempt:  func(try func()) { try() },
 	})
 	if p.Err != nil {
 		return p.Err.Error()

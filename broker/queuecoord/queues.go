@@ -108,7 +108,12 @@ func New(cfg Config) *Queues {
 	q.local = &caller{ctx: q.ctx}
 	q.changed.Store(new(make(chan struct{})))
 	q.streams = ordered.New(ordered.Config{
-		Mesh: cfg.Mesh, Kind: streamKind, BytesMax: frameBytesMax, CallsMax: pendingCallsMax, Accept: q.acceptStream, Logger: cfg.Logger,
+		Mesh:     cfg.Mesh,
+		Kind:     streamKind,
+		BytesMax: frameBytesMax,
+		CallsMax: pendingCallsMax,
+		Accept:   q.acceptStream,
+		Logger:   cfg.Logger,
 	})
 	q.unsubscribe = sync.OnceFunc(cfg.Watch.Subscribe(q.applyImage))
 	q.streams.Listen()

@@ -98,8 +98,16 @@ func (q *Queues) Collect(to chan<- prometheus.Metric) {
 	to <- prometheus.MustNewConstMetric(savesDesc, prometheus.CounterValue, float64(q.saves.Load()))
 	to <- prometheus.MustNewConstMetric(failedSavesDesc, prometheus.CounterValue, float64(q.failedSaves.Load()))
 	for event, n := range map[string]int64{
-		"delivered": c.Delivered, "retried": c.Retries, "accepted": c.Accepted, "released": c.Released, "rejected": c.Rejected,
-		"timed_out": c.TimedOut, "exhausted": c.Exhausted, "dead_letter": c.DeadLetters, "dropped": c.Dropped, "expired": c.Expired,
+		"delivered":   c.Delivered,
+		"retried":     c.Retries,
+		"accepted":    c.Accepted,
+		"released":    c.Released,
+		"rejected":    c.Rejected,
+		"timed_out":   c.TimedOut,
+		"exhausted":   c.Exhausted,
+		"dead_letter": c.DeadLetters,
+		"dropped":     c.Dropped,
+		"expired":     c.Expired,
 	} {
 		to <- prometheus.MustNewConstMetric(recordsDesc, prometheus.CounterValue, float64(n), event)
 	}

@@ -58,13 +58,20 @@ func New(cfg Config) *Set {
 	seconds := counters("strandline_replication_throttle_seconds_total", "Time that copies of replicas have waited for a throttle, summed over replicas.")
 	newSide := func(name, list string) *directionLimiters {
 		return &directionLimiters{
-			name: name, list: list, bytes: bytes.WithLabelValues(name), seconds: seconds.WithLabelValues(name),
-			rate: config.Unlimited, moves: map[int64]*ratelimit.Limiter{},
+			name:    name,
+			list:    list,
+			bytes:   bytes.WithLabelValues(name),
+			seconds: seconds.WithLabelValues(name),
+			rate:    config.Unlimited,
+			moves:   map[int64]*ratelimit.Limiter{},
 		}
 	}
 	return &Set{
-		cfg: cfg, changed: make(chan struct{}),
-		leader: newSide("leader", config.LeaderThrottledKey), follower: newSide("follower", config.FollowerThrottledKey), logDirs: newSide("log_dirs", ""),
+		cfg:      cfg,
+		changed:  make(chan struct{}),
+		leader:   newSide("leader", config.LeaderThrottledKey),
+		follower: newSide("follower", config.FollowerThrottledKey),
+		logDirs:  newSide("log_dirs", ""),
 	}
 }
 

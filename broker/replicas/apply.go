@@ -241,8 +241,10 @@ func (m *Manager) hostReplica(img *image.Image, w assignedReplica) error {
 		}
 		if w.dir.Unlisted != nil {
 			m.hosted.put(&replica{
-				folder: w.dir.folder(logdir.Key{Topic: w.topic.Name, Partition: w.tp.Partition}, logdir.PartitionMeta{Topic: w.tp.Topic}),
-				err:    w.dir.offlineErr(), home: &atomic.Pointer[dir]{}, logStartMu: &disk.RWMutex{},
+				folder:     w.dir.folder(logdir.Key{Topic: w.topic.Name, Partition: w.tp.Partition}, logdir.PartitionMeta{Topic: w.tp.Topic}),
+				err:        w.dir.offlineErr(),
+				home:       &atomic.Pointer[dir]{},
+				logStartMu: &disk.RWMutex{},
 			})
 			return nil
 		}
@@ -312,8 +314,18 @@ func (m *Manager) openReplica(settings config.Topic, f folder, o openOptions) *r
 		r.role.keepsLogStart.Store(r.role.hole != cluster.NoOffset)
 		home := r.home
 		r.p = partition.New(partition.Config{
-			TopicPartition: tp, Topic: f.Key.Topic, Self: m.self, Settings: settings, Log: log, HighWatermark: mark,
-			Remote: m.cfg.Remote, Keeper: m.cfg.Keeper, Checkpoint: m, ISR: m.cfg.ISR, Broker: m.brokerStateFunc(tp), Counters: &m.counters,
+			TopicPartition: tp,
+			Topic:          f.Key.Topic,
+			Self:           m.self,
+			Settings:       settings,
+			Log:            log,
+			HighWatermark:  mark,
+			Remote:         m.cfg.Remote,
+			Keeper:         m.cfg.Keeper,
+			Checkpoint:     m,
+			ISR:            m.cfg.ISR,
+			Broker:         m.brokerStateFunc(tp),
+			Counters:       &m.counters,
 			Lower:          func(to partition.Checkpoints) error { return m.lowerCheckpoints(home.Load(), f.Key, to) },
 			FlushSlots:     func() chan struct{} { return home.Load().slots },
 			EarlySyncSlots: func() chan struct{} { return home.Load().earlySlots },
@@ -324,7 +336,10 @@ func (m *Manager) openReplica(settings config.Topic, f folder, o openOptions) *r
 			OnNoSpace:      func(err error) { home.Load().recordNoSpace(err) },
 			Shortage:       func() partition.DiskShortage { return home.Load().shortage() },
 			OnChange:       m.hosted.changes.TouchFunc(tp),
-			OnOffline:      func(err error) { m.inbox.addFailure(tp, err) }, OnOffer: func() { m.cfg.OnOffer(tp) }, Now: m.cfg.Now, Logger: m.cfg.Logger,
+			OnOffline:      func(err error) { m.inbox.addFailure(tp, err) },
+			OnOffer:        func() { m.cfg.OnOffer(tp) },
+			Now:            m.cfg.Now,
+			Logger:         m.cfg.Logger,
 		})
 	}
 	if !o.made && !o.again { // new and reopened replicas are already counted in their directory
@@ -455,11 +470,22 @@ func startsPastCheckpoint(settings config.Topic, cfg locallog.Config, log *local
 // replica's log.
 func (m *Manager) logConfig(settings config.Topic, f folder, o openOptions) (locallog.Config, cluster.Offset) {
 	cfg := locallog.Config{
-		FS: m.cfg.Descriptors.GuardFS(m.fs), Dir: f.Path(), Partition: f.Key.String(), Identity: logIdentity(f.Meta.Topic, f.Key), Settings: partition.LogSettings(settings),
-		LogStart: cluster.NoOffset, RemoteBelow: m.cfg.Remote != nil, FolderSync: func() error { return f.Sync(m.fs) },
-		Producers: producerstate.Config{Expiration: settings.ProducerIDExpiration},
-		Handles:   m.handles, Recent: m.recent, Now: m.cfg.Now, Logger: m.cfg.Logger, Hook: m.cfg.Hook,
-		Writers: f.dir.writers, OnSync: func() { m.hosted.onLogSynced(f.TopicPartition()) },
+		FS:          m.cfg.Descriptors.GuardFS(m.fs),
+		Dir:         f.Path(),
+		Partition:   f.Key.String(),
+		Identity:    logIdentity(f.Meta.Topic, f.Key),
+		Settings:    partition.LogSettings(settings),
+		LogStart:    cluster.NoOffset,
+		RemoteBelow: m.cfg.Remote != nil,
+		FolderSync:  func() error { return f.Sync(m.fs) },
+		Producers:   producerstate.Config{Expiration: settings.ProducerIDExpiration},
+		Handles:     m.handles,
+		Recent:      m.recent,
+		Now:         m.cfg.Now,
+		Logger:      m.cfg.Logger,
+		Hook:        m.cfg.Hook,
+		Writers:     f.dir.writers,
+		OnSync:      func() { m.hosted.onLogSynced(f.TopicPartition()) },
 	}
 	mark := cluster.NoOffset
 	if !o.made {

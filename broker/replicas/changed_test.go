@@ -88,8 +88,10 @@ func (i idle) use(base cluster.Offset) {
 func (i idle) recordLost(leader cluster.BrokerID, outOfSync ...command.Copy) {
 	_, p, _ := i.ctl.Image().Partition(i.tp)
 	change := command.PartitionChange{
-		PartitionEpoch: p.PartitionEpoch + 1, Leader: leader, LeaderEpoch: p.LeaderEpoch + 1,
-		Layout: &command.Layout{Replicas: p.Replicas, Dirs: []cluster.DirectoryID{cluster.LostDirectory, {}}[:len(p.Replicas)], OutOfSync: outOfSync},
+		PartitionEpoch: p.PartitionEpoch + 1,
+		Leader:         leader,
+		LeaderEpoch:    p.LeaderEpoch + 1,
+		Layout:         &command.Layout{Replicas: p.Replicas, Dirs: []cluster.DirectoryID{cluster.LostDirectory, {}}[:len(p.Replicas)], OutOfSync: outOfSync},
 	}
 	if leader != cluster.NoBroker {
 		change.ISR = []cluster.BrokerID{leader}

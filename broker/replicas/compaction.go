@@ -83,9 +83,16 @@ type Compaction struct {
 
 func newCompaction(cfg Config, hosted *registry, settings liveSettings, copying func(cluster.TopicPartition) bool) *Compaction {
 	c := &Compaction{
-		hosted: hosted, settings: settings, copying: copying,
-		guard: cfg.deletionGuard(),
-		index: cfg.Index, catchUp: cfg.CatchUp, onBusy: cfg.OnCompaction, fs: cfg.FS, now: cfg.Now, logger: cfg.Logger,
+		hosted:   hosted,
+		settings: settings,
+		copying:  copying,
+		guard:    cfg.deletionGuard(),
+		index:    cfg.Index,
+		catchUp:  cfg.CatchUp,
+		onBusy:   cfg.OnCompaction,
+		fs:       cfg.FS,
+		now:      cfg.Now,
+		logger:   cfg.Logger,
 	}
 	c.candidates = map[cluster.TopicPartition]cleaner.CompactionBacklog{}
 	c.stale.Store(true)
@@ -144,9 +151,15 @@ func (c *Compaction) Stats() CompactionStats {
 	}
 	c.mu.Unlock()
 	return CompactionStats{
-		Passes: c.passes.Load(), Failures: c.failures.Load(), RecordsRemoved: c.records.Load(), BytesRead: c.read.Load(),
-		BytesWritten: c.written.Load(), BytesReclaimed: c.reclaimed.Load(), Running: running, Uncleanable: stuck,
-		MaxDirtyRatio: highest,
+		Passes:         c.passes.Load(),
+		Failures:       c.failures.Load(),
+		RecordsRemoved: c.records.Load(),
+		BytesRead:      c.read.Load(),
+		BytesWritten:   c.written.Load(),
+		BytesReclaimed: c.reclaimed.Load(),
+		Running:        running,
+		Uncleanable:    stuck,
+		MaxDirtyRatio:  highest,
 	}
 }
 
@@ -201,7 +214,9 @@ func (c *Compaction) run(ctx context.Context) {
 		cleaner := c.Config()
 		threads := max(int64(cleaner.Threads), 1)
 		each := compactionBudget{
-			memoryBytes: cleaner.DedupeBytes / threads, stepBytes: max(int(int64(cleaner.BufferBytes)/threads/2), compactionReadBytesMin), backoff: cleaner.Backoff,
+			memoryBytes: cleaner.DedupeBytes / threads,
+			stepBytes:   max(int(int64(cleaner.BufferBytes)/threads/2), compactionReadBytesMin),
+			backoff:     cleaner.Backoff,
 		}
 		for cleaner.Threads > 0 && workers.CanStart(int(cleaner.Threads), true) && ctx.Err() == nil {
 			r, dirt := c.claimDirtiestReplica(!workers.CanStart(int(cleaner.Threads), false))
@@ -341,8 +356,11 @@ func (c *Compaction) confirmUntiered(ctx context.Context, tp cluster.TopicPartit
 // configuration.
 func CompactionLimits(t config.Topic) cleaner.CompactionLimits {
 	return cleaner.CompactionLimits{
-		DirtyRatio: t.MinCleanableDirtyRatio, MinLag: t.MinCompactionLag, MaxLag: t.MaxCompactionLag,
-		DeleteRetention: t.DeleteRetention, SegmentBytes: t.SegmentBytes,
+		DirtyRatio:      t.MinCleanableDirtyRatio,
+		MinLag:          t.MinCompactionLag,
+		MaxLag:          t.MaxCompactionLag,
+		DeleteRetention: t.DeleteRetention,
+		SegmentBytes:    t.SegmentBytes,
 	}
 }
 
@@ -364,7 +382,9 @@ type compactionBudget struct {
 
 func (c *Compaction) compactor(b compactionBudget, r *replica) *cleaner.Compactor {
 	return &cleaner.Compactor{
-		Index: c.index, MemoryBytes: b.memoryBytes, StepBytes: b.stepBytes,
+		Index:       c.index,
+		MemoryBytes: b.memoryBytes,
+		StepBytes:   b.stepBytes,
 		Pace: func(ctx context.Context, bytes int) error {
 			if !isCompactedLocally(r.p.Settings()) {
 				return errNotCompacted
@@ -382,7 +402,8 @@ func (c *Compaction) compactor(b compactionBudget, r *replica) *cleaner.Compacto
 			return free == 0 || free-bytes >= c.settings.broker.DiskReservedBytes/2
 		},
 		IndexRoom: c.HasIndexSpace,
-		Now:       c.now, Logger: c.logger,
+		Now:       c.now,
+		Logger:    c.logger,
 	}
 }
 

@@ -49,9 +49,15 @@ func compactingUnregistered(t *testing.T, fs disk.FS, ctl *controller, props map
 	require.NoError(t, err)
 	require.NoError(t, n.dirs.Init(clusterID))
 	n.m = New(Config{
-		FS: fs, Dirs: n.dirs, Broker: brokerConfig(t, props), Watch: ctl, ImageComplete: true, Logger: logger, Index: index,
-		OnCompaction: func(busy bool) { n.compacts = append(n.compacts, busy) },
-		CatchUp:      func(ctx context.Context) error { return n.catchUp(ctx) },
+		FS:            fs,
+		Dirs:          n.dirs,
+		Broker:        brokerConfig(t, props),
+		Watch:         ctl,
+		ImageComplete: true,
+		Logger:        logger,
+		Index:         index,
+		OnCompaction:  func(busy bool) { n.compacts = append(n.compacts, busy) },
+		CatchUp:       func(ctx context.Context) error { return n.catchUp(ctx) },
 	})
 	require.NoError(t, n.m.Start(context.Background()))
 	return n
@@ -60,7 +66,10 @@ func compactingUnregistered(t *testing.T, fs disk.FS, ctl *controller, props map
 // compacted are a topic's settings under which everything is compacted soon.
 func compacted(policy string) map[string]string {
 	return map[string]string{
-		"cleanup.policy": policy, "min.cleanable.dirty.ratio": "0.01", "internal.segment.bytes": "1000", "retention.ms": "-1",
+		"cleanup.policy":            policy,
+		"min.cleanable.dirty.ratio": "0.01",
+		"internal.segment.bytes":    "1000",
+		"retention.ms":              "-1",
 	}
 }
 

@@ -73,8 +73,13 @@ func answers(t *testing.T, p *partition.Partition) []string {
 	}
 	for o := range p.LogEndOffset() {
 		r, err := p.Read(partition.ReadRequest{
-			Offset: o, MaxBytes: 200, MinOneBatch: true, ReadCommitted: true,
-			Replica: cluster.NoBroker, CurrentLeaderEpoch: cluster.NoLeaderEpoch, LastFetchedEpoch: cluster.NoLeaderEpoch,
+			Offset:             o,
+			MaxBytes:           200,
+			MinOneBatch:        true,
+			ReadCommitted:      true,
+			Replica:            cluster.NoBroker,
+			CurrentLeaderEpoch: cluster.NoLeaderEpoch,
+			LastFetchedEpoch:   cluster.NoLeaderEpoch,
 		})
 		say("read", o, r.Bytes, r.NextOffset, r.Aborted, err)
 		r.Release()

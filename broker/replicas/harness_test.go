@@ -106,7 +106,11 @@ func (c *controller) register() cluster.BrokerEpoch {
 		change := command.PartitionsChanged{Topic: topic.ID}
 		for n, p := range topic.Partitions {
 			change.Changes = append(change.Changes, command.PartitionChange{
-				Partition: int32(n), PartitionEpoch: p.PartitionEpoch + 1, Leader: self, LeaderEpoch: p.LeaderEpoch + 1, ISR: p.ISR,
+				Partition:      int32(n),
+				PartitionEpoch: p.PartitionEpoch + 1,
+				Leader:         self,
+				LeaderEpoch:    p.LeaderEpoch + 1,
+				ISR:            p.ISR,
 			})
 		}
 		c.apply(change)
@@ -167,8 +171,10 @@ const metadataDir = "/data/metadata"
 
 func brokerConfig(t testing.TB, props map[string]string) config.Broker {
 	all := map[string]string{
-		"node.id": "1", "log.retention.check.interval.ms": "1000", "log.initial.task.delay.ms": "1000",
-		"log.segment.delete.delay.ms": "1000",
+		"node.id":                         "1",
+		"log.retention.check.interval.ms": "1000",
+		"log.initial.task.delay.ms":       "1000",
+		"log.segment.delete.delay.ms":     "1000",
 	}
 	maps.Copy(all, props)
 	b, _, err := config.ParseBroker(all)

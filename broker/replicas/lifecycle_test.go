@@ -370,7 +370,10 @@ func TestReadyOnlyWhenLed(t *testing.T) {
 		_, now, ok := ctl.Image().Partition(cluster.TopicPartition{Topic: topic})
 		require.True(t, ok)
 		ctl.apply(command.PartitionsChanged{Topic: topic, Changes: []command.PartitionChange{{
-			PartitionEpoch: now.PartitionEpoch + 1, Leader: cluster.NoBroker, LeaderEpoch: now.LeaderEpoch + 1, LastKnownELR: now.ISR,
+			PartitionEpoch: now.PartitionEpoch + 1,
+			Leader:         cluster.NoBroker,
+			LeaderEpoch:    now.LeaderEpoch + 1,
+			LastKnownELR:   now.ISR,
 		}}})
 		synctest.Wait()
 		ready, reasons := n.m.Ready()

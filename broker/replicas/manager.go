@@ -211,8 +211,13 @@ func New(cfg Config) *Manager {
 		cfg.Descriptors = descriptors.Unlimited()
 	}
 	m := &Manager{
-		cfg: cfg, fs: cfg.FS, self: cluster.BrokerID(cfg.Broker.NodeID), handles: disk.NewHandleCache(cfg.Descriptors.GuardFS(cfg.FS), cfg.Descriptors.ReadHandlesMax()),
-		recent: locallog.NewRecentWrites(0), retry: map[cluster.TopicPartition]struct{}{}, reopenAfter: map[cluster.TopicPartition]time.Time{},
+		cfg:         cfg,
+		fs:          cfg.FS,
+		self:        cluster.BrokerID(cfg.Broker.NodeID),
+		handles:     disk.NewHandleCache(cfg.Descriptors.GuardFS(cfg.FS), cfg.Descriptors.ReadHandlesMax()),
+		recent:      locallog.NewRecentWrites(0),
+		retry:       map[cluster.TopicPartition]struct{}{},
+		reopenAfter: map[cluster.TopicPartition]time.Time{},
 	}
 	m.dirs, m.absent = wrapLogDirs(cfg.Dirs.Listed), wrapLogDirs(cfg.Dirs.Absent)
 	for _, d := range m.dirs {
@@ -228,18 +233,41 @@ func New(cfg Config) *Manager {
 	m.inbox.self, m.inbox.kick = m.self, make(chan struct{}, 1)
 	m.settings = liveSettings{image: cfg.Watch.Image, broker: &m.cfg.Broker}
 	m.Retention = &Retention{
-		hosted: &m.hosted, image: cfg.Watch.Image, delay: cfg.Broker.InitialTaskDelay, every: cfg.Broker.RetentionCheckEvery, now: cfg.Now, logger: cfg.Logger,
+		hosted:  &m.hosted,
+		image:   cfg.Watch.Image,
+		delay:   cfg.Broker.InitialTaskDelay,
+		every:   cfg.Broker.RetentionCheckEvery,
+		now:     cfg.Now,
+		logger:  cfg.Logger,
 		recheck: cfg.Recheck,
 		guard:   cfg.deletionGuard(),
 	}
 	m.load = load.NewTracker()
 	m.Space = &Space{
-		dirs: m.dirs, hosted: &m.hosted, retention: m.Retention, handleDirError: m.handleDirError, removeDeletedFoldersNow: m.removeDeletedFoldersNow,
-		reserve: cfg.Broker.DiskReservedBytes, keepsBallast: cfg.Ballast, fs: cfg.FS, now: cfg.Now, logger: cfg.Logger,
+		dirs:                    m.dirs,
+		hosted:                  &m.hosted,
+		retention:               m.Retention,
+		handleDirError:          m.handleDirError,
+		removeDeletedFoldersNow: m.removeDeletedFoldersNow,
+		reserve:                 cfg.Broker.DiskReservedBytes,
+		keepsBallast:            cfg.Ballast,
+		fs:                      cfg.FS,
+		now:                     cfg.Now,
+		logger:                  cfg.Logger,
 	}
 	m.Moves = &Moves{
-		ctx: m.ctx, host: m, applying: &m.applying, dirs: m.dirs, hosted: &m.hosted, settings: m.settings, throttles: cfg.Throttles,
-		fs: cfg.FS, now: cfg.Now, logger: cfg.Logger, slots: make(chan struct{}, concurrentMovesMax), byPartition: map[cluster.TopicPartition]*move{},
+		ctx:         m.ctx,
+		host:        m,
+		applying:    &m.applying,
+		dirs:        m.dirs,
+		hosted:      &m.hosted,
+		settings:    m.settings,
+		throttles:   cfg.Throttles,
+		fs:          cfg.FS,
+		now:         cfg.Now,
+		logger:      cfg.Logger,
+		slots:       make(chan struct{}, concurrentMovesMax),
+		byPartition: map[cluster.TopicPartition]*move{},
 	}
 	m.Compaction = newCompaction(cfg, &m.hosted, m.settings, m.Moves.copying)
 	return m

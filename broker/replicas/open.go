@@ -16,8 +16,11 @@ import (
 // assigns here. Other folders wait for resolveUnknownFolders.
 func (m *Manager) openAll(ctx context.Context) error {
 	loader := logdir.Loader{
-		FS: m.fs, Logger: m.cfg.Logger, LastRun: cluster.NoBrokerEpoch, StartsByCheckpoint: m.logStartOnlyInCheckpoint,
-		Index: func() uint64 { return m.cfg.Watch.Image().Index() },
+		FS:                 m.fs,
+		Logger:             m.cfg.Logger,
+		LastRun:            cluster.NoBrokerEpoch,
+		StartsByCheckpoint: m.logStartOnlyInCheckpoint,
+		Index:              func() uint64 { return m.cfg.Watch.Image().Index() },
 	}
 	if b, ok := m.cfg.Watch.Image().Broker(m.self); ok {
 		loader.LastRun = b.Epoch

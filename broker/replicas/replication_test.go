@@ -29,8 +29,11 @@ const (
 func (c *controller) place(tp cluster.TopicPartition, leader cluster.BrokerID, replicas ...cluster.BrokerID) cluster.LeaderEpoch {
 	_, p, _ := c.Image().Partition(tp)
 	c.apply(command.PartitionsChanged{Topic: tp.Topic, Changes: []command.PartitionChange{{
-		PartitionEpoch: p.PartitionEpoch + 1, Leader: leader, LeaderEpoch: p.LeaderEpoch + 1, ISR: []cluster.BrokerID{leader},
-		Layout: &command.Layout{Replicas: replicas, Dirs: make([]cluster.DirectoryID, len(replicas))},
+		PartitionEpoch: p.PartitionEpoch + 1,
+		Leader:         leader,
+		LeaderEpoch:    p.LeaderEpoch + 1,
+		ISR:            []cluster.BrokerID{leader},
+		Layout:         &command.Layout{Replicas: replicas, Dirs: make([]cluster.DirectoryID, len(replicas))},
 	}}})
 	synctest.Wait()
 	return p.LeaderEpoch + 1
@@ -73,8 +76,11 @@ func TestFailedReplicaIsNotEligibleForTheISR(t *testing.T) {
 		require.True(t, active)
 		_, p, _ := n.ctl.Image().Partition(tp)
 		n.ctl.apply(command.PartitionsChanged{Topic: tp.Topic, Changes: []command.PartitionChange{{
-			PartitionEpoch: p.PartitionEpoch + 1, Leader: peer, LeaderEpoch: p.LeaderEpoch + 1, ISR: []cluster.BrokerID{peer},
-			Layout: &command.Layout{Replicas: p.Replicas, Dirs: []cluster.DirectoryID{cluster.LostDirectory, {}}},
+			PartitionEpoch: p.PartitionEpoch + 1,
+			Leader:         peer,
+			LeaderEpoch:    p.LeaderEpoch + 1,
+			ISR:            []cluster.BrokerID{peer},
+			Layout:         &command.Layout{Replicas: p.Replicas, Dirs: []cluster.DirectoryID{cluster.LostDirectory, {}}},
 		}}})
 		_, active = n.m.brokerStateFunc(tp)(self)
 		require.False(t, active)

@@ -204,14 +204,23 @@ func (re *Retention) removalsFor(r *replica, why cleaner.RemovalReason) []cleane
 
 func (re *Retention) stateOf(s partition.Status, diskPressure bool) cleaner.RetentionState {
 	state := cleaner.RetentionState{
-		Now: re.now(), Leading: s.Leading, Tiered: s.Remote, LogStart: s.LogStartOffset,
-		HighWatermark: s.HighWatermark, RemoteEnd: s.RemoteEndOffset, DiskPressure: diskPressure && s.Tiered,
-		Segments: make([]cleaner.Segment, 0, len(s.Segments)),
+		Now:           re.now(),
+		Leading:       s.Leading,
+		Tiered:        s.Remote,
+		LogStart:      s.LogStartOffset,
+		HighWatermark: s.HighWatermark,
+		RemoteEnd:     s.RemoteEndOffset,
+		DiskPressure:  diskPressure && s.Tiered,
+		Segments:      make([]cleaner.Segment, 0, len(s.Segments)),
 	}
 	for _, segment := range s.Segments {
 		state.Segments = append(state.Segments, cleaner.Segment{
-			Base: segment.Base, Next: segment.Next, Bytes: segment.Bytes,
-			MaxTimestamp: segment.MaxTimestamp, Written: segment.Modified, Sealed: segment.Sealed,
+			Base:         segment.Base,
+			Next:         segment.Next,
+			Bytes:        segment.Bytes,
+			MaxTimestamp: segment.MaxTimestamp,
+			Written:      segment.Modified,
+			Sealed:       segment.Sealed,
 		})
 	}
 	return state

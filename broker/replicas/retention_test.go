@@ -94,10 +94,21 @@ func TestIdleReplicasAreNotLookedAt(t *testing.T) {
 			require.NoError(t, err)
 			require.NoError(t, dirs.Init(clusterID))
 			var read atomic.Int64
-			n := &node{t: t, fs: fs, ctl: ctl, m: New(Config{FS: fs, Dirs: dirs, Broker: brokerConfig(t, nil), Watch: ctl, Now: func() time.Time {
-				read.Add(1)
-				return time.Now()
-			}})}
+			n := &node{
+				t:   t,
+				fs:  fs,
+				ctl: ctl,
+				m: New(Config{
+					FS:     fs,
+					Dirs:   dirs,
+					Broker: brokerConfig(t, nil),
+					Watch:  ctl,
+					Now: func() time.Time {
+						read.Add(1)
+						return time.Now()
+					},
+				}),
+			}
 			require.NoError(t, n.m.Start(t.Context()))
 			defer n.stop()
 			n.activate()
@@ -288,7 +299,10 @@ func TestLocalTrim(t *testing.T) {
 		fs, ctl, remote := disktest.NewCrash(1), newController(t), &tier{}
 		n := tieredNode(t, fs, ctl, remote)
 		topic := ctl.create("t", 1, map[string]string{
-			"remote.storage.enable": "true", "local.retention.ms": "1000", "retention.ms": "3600000", "internal.segment.bytes": "2200",
+			"remote.storage.enable":  "true",
+			"local.retention.ms":     "1000",
+			"retention.ms":           "3600000",
+			"internal.segment.bytes": "2200",
 		})
 		synctest.Wait()
 		for range 9 {
@@ -347,7 +361,10 @@ func TestLocalRetentionFollowsTotal(t *testing.T) {
 		fs, ctl, remote := disktest.NewCrash(1), newController(t), &tier{}
 		n := tieredNode(t, fs, ctl, remote)
 		topic := ctl.create("t", 1, map[string]string{
-			"remote.storage.enable": "true", "local.retention.ms": "-2", "retention.ms": "600000", "internal.segment.bytes": "2200",
+			"remote.storage.enable":  "true",
+			"local.retention.ms":     "-2",
+			"retention.ms":           "600000",
+			"internal.segment.bytes": "2200",
 		})
 		synctest.Wait()
 		for range 5 {
@@ -436,9 +453,14 @@ func TestShortReplicaIsNotCompactedOnceTheTierIsOff(t *testing.T) {
 		remote.set(4)
 		pass()
 		remote.set(8)
-		ctl.apply(command.ConfigsChanged{Kind: request.TopicResource, Topic: topic, Broker: cluster.NoBroker, Changes: []command.ConfigChange{
-			{Key: "remote.storage.enable", Value: "false"}, {Key: "cleanup.policy", Value: "compact"},
-		}})
+		ctl.apply(command.ConfigsChanged{
+			Kind:   request.TopicResource,
+			Topic:  topic,
+			Broker: cluster.NoBroker,
+			Changes: []command.ConfigChange{
+				{Key: "remote.storage.enable", Value: "false"}, {Key: "cleanup.policy", Value: "compact"},
+			},
+		})
 		pass()
 		p := n.get(topic, 0)
 		r := n.m.hosted.lookup(p.TopicPartition())

@@ -116,9 +116,17 @@ func (m *Manager) beginRole(r *replica) (finish func(context.Context) error, err
 			return nil, err
 		}
 		finish, err = r.p.BeginRole(partition.Leadership{
-			Leader: want.Leader, LeaderEpoch: want.LeaderEpoch, PartitionEpoch: want.PartitionEpoch, SameLeaderEpochs: want.SameLeaderEpochs,
-			Replicas: want.Replicas, ISR: want.ISR, ELR: want.ELR, Adding: want.Adding, MinISR: int(want.MinISR), Bucket: topic.Bucket(),
-			Mirror: topic.IsMirror(),
+			Leader:           want.Leader,
+			LeaderEpoch:      want.LeaderEpoch,
+			PartitionEpoch:   want.PartitionEpoch,
+			SameLeaderEpochs: want.SameLeaderEpochs,
+			Replicas:         want.Replicas,
+			ISR:              want.ISR,
+			ELR:              want.ELR,
+			Adding:           want.Adding,
+			MinISR:           int(want.MinISR),
+			Bucket:           topic.Bucket(),
+			Mirror:           topic.IsMirror(),
 		})
 		if err == nil {
 			err = m.refetchLostSegment(r, want)

@@ -178,8 +178,12 @@ func (s *Space) LowDirs() (low []cluster.DirectoryID) {
 // freeing space may first require writing a new log start offset.
 func (s *Space) newBallast(d *dir) *disk.Ballast {
 	return disk.NewBallast(s.fs, disk.BallastConfig{
-		Name: path.Join(d.Path, ballastName), MaxBytes: ballastMaxBytes, Logger: s.logger, OnRelease: d.recordNoSpace,
-		Of: "a log directory", Effect: "clients are refused until there is room again",
+		Name:      path.Join(d.Path, ballastName),
+		MaxBytes:  ballastMaxBytes,
+		Logger:    s.logger,
+		OnRelease: d.recordNoSpace,
+		Of:        "a log directory",
+		Effect:    "clients are refused until there is room again",
 		MaxInodes: ballastInodes,
 	})
 }

@@ -26,7 +26,9 @@ func appendSegmentBoundaries(b []byte, boundaries []partition.Boundary) []byte {
 func readSegmentBoundaries(value []byte) (boundaries []partition.Boundary) {
 	for in := (kbin.Reader{Src: value}); len(in.Src) >= segmentBoundaryBytes; {
 		boundaries = append(boundaries, partition.Boundary{
-			Base: cluster.Offset(in.Int64()), Age: time.Duration(in.Int64()) * time.Millisecond, Idle: time.Duration(in.Int64()) * time.Millisecond,
+			Base: cluster.Offset(in.Int64()),
+			Age:  time.Duration(in.Int64()) * time.Millisecond,
+			Idle: time.Duration(in.Int64()) * time.Millisecond,
 		})
 	}
 	return boundaries

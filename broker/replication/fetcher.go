@@ -53,7 +53,11 @@ type fetcher struct {
 
 func (m *Manager) startFetcher(source FetchSource) *fetcher {
 	f := &fetcher{
-		m: m, source: source, signal: make(chan struct{}, 1), parts: map[cluster.TopicPartition]*follower{}, req: kmsg.NewFetchRequest(),
+		m:         m,
+		source:    source,
+		signal:    make(chan struct{}, 1),
+		parts:     map[cluster.TopicPartition]*follower{},
+		req:       kmsg.NewFetchRequest(),
 		formatter: kmsg.NewRequestFormatter(kmsg.FormatterClientID(fmt.Sprintf("strandline-replica-%d", m.cfg.Self))),
 	}
 	f.req.Version, f.req.ReplicaState.ID = fetchVersion, int32(m.cfg.Self)

@@ -75,14 +75,23 @@ func simulate(t *testing.T, change func(*Config), test func(*world)) {
 func (w *world) start(id cluster.BrokerID, host, clusterID string) *broker {
 	b := &broker{w: w, host: w.net.Host(host), fs: disktest.NewCrash(1), registry: prometheus.NewRegistry()}
 	cfg := Config{
-		Self: id, BrokerEpoch: func() cluster.BrokerEpoch { return 7 }, Mesh: peer.New(b.host, peer.Identity{ClusterID: clusterID, Node: id}),
+		Self:        id,
+		BrokerEpoch: func() cluster.BrokerEpoch { return 7 },
+		Mesh:        peer.New(b.host, peer.Identity{ClusterID: clusterID, Node: id}),
 		Source: func(id cluster.BrokerID) FetchSource {
 			address, _ := w.sources.Load(id)
 			return FetchSource{Endpoint: peer.Endpoint{Node: id, Address: address.(string)}}
 		},
-		PartitionBytes: 1 << 20, ResponseBytes: 10 << 20, Wait: 500 * time.Millisecond, Backoff: time.Second, SocketTimeout: 30 * time.Second, LagMax: 30 * time.Second,
-		Logger: slog.New(slog.NewTextHandler(&b.log, nil)), Registry: b.registry, LimitHit: func(string) {},
-		LowDirs: func() []cluster.DirectoryID { return nil },
+		PartitionBytes: 1 << 20,
+		ResponseBytes:  10 << 20,
+		Wait:           500 * time.Millisecond,
+		Backoff:        time.Second,
+		SocketTimeout:  30 * time.Second,
+		LagMax:         30 * time.Second,
+		Logger:         slog.New(slog.NewTextHandler(&b.log, nil)),
+		Registry:       b.registry,
+		LimitHit:       func(string) {},
+		LowDirs:        func() []cluster.DirectoryID { return nil },
 	}
 	if w.change != nil {
 		w.change(&cfg)
@@ -173,7 +182,11 @@ func (r *replica) become(leader cluster.BrokerID, epoch cluster.LeaderEpoch, isr
 		isr = both
 	}
 	finish, err := r.BeginRole(partition.Leadership{
-		Leader: leader, LeaderEpoch: epoch, PartitionEpoch: cluster.PartitionEpoch(epoch), Replicas: both, ISR: isr,
+		Leader:         leader,
+		LeaderEpoch:    epoch,
+		PartitionEpoch: cluster.PartitionEpoch(epoch),
+		Replicas:       both,
+		ISR:            isr,
 	})
 	require.NoError(r.b.w, err)
 	require.Nil(r.b.w, finish, "there is no tier to read")

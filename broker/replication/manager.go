@@ -44,8 +44,13 @@ type Manager struct {
 // Start returns a manager that accepts followers' connections.
 func Start(cfg Config) *Manager {
 	m := &Manager{
-		cfg: cfg, metrics: newMetrics(cfg.Registry), gate: wire.NewDiskReadLimiter(cfg.LogDirs, nil), tierSlots: make(chan struct{}, concurrentTierRestartsMax),
-		followers: map[cluster.TopicPartition]*follower{}, fetchers: map[cluster.BrokerID]*fetcher{}, sessions: map[cluster.BrokerID]*session{},
+		cfg:       cfg,
+		metrics:   newMetrics(cfg.Registry),
+		gate:      wire.NewDiskReadLimiter(cfg.LogDirs, nil),
+		tierSlots: make(chan struct{}, concurrentTierRestartsMax),
+		followers: map[cluster.TopicPartition]*follower{},
+		fetchers:  map[cluster.BrokerID]*fetcher{},
+		sessions:  map[cluster.BrokerID]*session{},
 	}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	m.proposals.added = make(chan struct{}, 1)

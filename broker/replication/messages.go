@@ -63,8 +63,13 @@ func addFetchPosition(req *kmsg.FetchRequest, tp cluster.TopicPartition, at part
 	}
 	t := &req.Topics[len(req.Topics)-1]
 	t.Partitions = append(t.Partitions, kmsg.FetchRequestTopicPartition{
-		Partition: tp.Partition, CurrentLeaderEpoch: int32(at.LeaderEpoch), FetchOffset: int64(at.Offset), LastFetchedEpoch: int32(at.LastEpoch),
-		LogStartOffset: int64(at.LogStartOffset), HighWatermark: int64(at.HighWatermark), PartitionMaxBytes: maxBytes,
+		Partition:          tp.Partition,
+		CurrentLeaderEpoch: int32(at.LeaderEpoch),
+		FetchOffset:        int64(at.Offset),
+		LastFetchedEpoch:   int32(at.LastEpoch),
+		LogStartOffset:     int64(at.LogStartOffset),
+		HighWatermark:      int64(at.HighWatermark),
+		PartitionMaxBytes:  maxBytes,
 	})
 	if takesReferences {
 		t.Partitions[len(t.Partitions)-1].UnknownTags.Set(tagReferences, nil)
@@ -74,9 +79,13 @@ func addFetchPosition(req *kmsg.FetchRequest, tp cluster.TopicPartition, at part
 func toReadRequest(a *kmsg.FetchRequestTopicPartition, follower cluster.BrokerID) partition.ReadRequest {
 	_, takesReferences := tagOf(&a.UnknownTags, tagReferences)
 	return partition.ReadRequest{
-		Offset: cluster.Offset(a.FetchOffset), MaxBytes: int(a.PartitionMaxBytes),
-		CurrentLeaderEpoch: cluster.LeaderEpoch(a.CurrentLeaderEpoch), LastFetchedEpoch: cluster.LeaderEpoch(a.LastFetchedEpoch),
-		Replica: follower, ReplicaLogStart: cluster.Offset(a.LogStartOffset), TakesReferences: takesReferences,
+		Offset:             cluster.Offset(a.FetchOffset),
+		MaxBytes:           int(a.PartitionMaxBytes),
+		CurrentLeaderEpoch: cluster.LeaderEpoch(a.CurrentLeaderEpoch),
+		LastFetchedEpoch:   cluster.LeaderEpoch(a.LastFetchedEpoch),
+		Replica:            follower,
+		ReplicaLogStart:    cluster.Offset(a.LogStartOffset),
+		TakesReferences:    takesReferences,
 	}
 }
 
@@ -199,8 +208,11 @@ type partitionResponse struct {
 
 func toPartitionResponse(p *kmsg.FetchResponseTopicPartition, asked partition.FetchPosition) partitionResponse {
 	a := partitionResponse{Fetched: partition.Fetched{
-		LeaderEpoch: asked.LeaderEpoch, Offset: asked.Offset, Records: p.RecordBatches,
-		HighWatermark: cluster.Offset(p.HighWatermark), LogStartOffset: cluster.Offset(p.LogStartOffset),
+		LeaderEpoch:    asked.LeaderEpoch,
+		Offset:         asked.Offset,
+		Records:        p.RecordBatches,
+		HighWatermark:  cluster.Offset(p.HighWatermark),
+		LogStartOffset: cluster.Offset(p.LogStartOffset),
 	}, refusal: kerr.ErrorForCode(p.ErrorCode)}
 	if d := &p.DivergingEpoch; d.EndOffset >= 0 {
 		a.diverging = &partition.Divergence{LeaderEpoch: cluster.LeaderEpoch(d.Epoch), EndOffset: cluster.Offset(d.EndOffset)}

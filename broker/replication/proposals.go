@@ -63,8 +63,13 @@ func (m *Manager) submitISRProposals(batch []partition.ISRProposal) []error {
 	epoch := m.cfg.BrokerEpoch()
 	for _, p := range batch {
 		req.Changes = append(req.Changes, request.ChangeISR{
-			Partition: p.Partition, Broker: m.cfg.Self, BrokerEpoch: epoch,
-			LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch, ISR: p.ISR, Epochs: p.Epochs,
+			Partition:      p.Partition,
+			Broker:         m.cfg.Self,
+			BrokerEpoch:    epoch,
+			LeaderEpoch:    p.LeaderEpoch,
+			PartitionEpoch: p.PartitionEpoch,
+			ISR:            p.ISR,
+			Epochs:         p.Epochs,
 		})
 	}
 	ctx, cancel := context.WithTimeout(m.ctx, proposalTimeout)

@@ -33,9 +33,14 @@ func (r *replica) writeBundled(store *bundletest.Store) int {
 	records := b.Build()
 	written, err := store.Put(r.b.w.Context(), []bundle.Part{{Records: records, Replicas: []cluster.BrokerID{2}}})
 	require.NoError(r.b.w, err)
-	_, _, err = r.Append(partition.AppendRequest{Records: records, RequiredAcks: 1, CurrentLeaderEpoch: cluster.NoLeaderEpoch, Forwarded: &partition.Forwarded{
-		Bundled: bundle.Location{Spans: written.Spans, Length: len(records), CRC: bundle.Checksum(records)},
-	}})
+	_, _, err = r.Append(partition.AppendRequest{
+		Records:            records,
+		RequiredAcks:       1,
+		CurrentLeaderEpoch: cluster.NoLeaderEpoch,
+		Forwarded: &partition.Forwarded{
+			Bundled: bundle.Location{Spans: written.Spans, Length: len(records), CRC: bundle.Checksum(records)},
+		},
+	})
 	require.NoError(r.b.w, err)
 	synctest.Wait()
 	return len(records)

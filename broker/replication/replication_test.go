@@ -358,8 +358,12 @@ func TestBadRequestsEndOnlyTheirConnection(t *testing.T) {
 	simulate(t, nil, func(w *world) {
 		leader, _ := w.pair(0, nil)
 		for name, frame := range map[string][]byte{
-			"negative length": {0xff, 0, 0, 0}, "short": {0, 0, 0, 1, 1}, "never complete": {0x7f, 0, 0, 0, 1},
-			"old version": fetch(15, 2, 7), "another broker": fetch(fetchVersion, 3, 7), "earlier incarnation": fetch(fetchVersion, 2, 6),
+			"negative length":     {0xff, 0, 0, 0},
+			"short":               {0, 0, 0, 1, 1},
+			"never complete":      {0x7f, 0, 0, 0, 1},
+			"old version":         fetch(15, 2, 7),
+			"another broker":      fetch(fetchVersion, 3, 7),
+			"earlier incarnation": fetch(fetchVersion, 2, 6),
 		} {
 			conn, _, err := w.two.cfg.Mesh.Open(w.Context(), w.two.cfg.Source(1).Endpoint, FetchStreamKind)
 			require.NoError(w, err)

@@ -41,7 +41,11 @@ func simulatePaced(t *testing.T, test func(*paced)) {
 		for n := range int32(partitions) {
 			added.Partitions = append(added.Partitions, command.NewPartition{Leader: 1, Replicas: both, ISR: both, Dirs: dirs})
 			moved.Changes = append(moved.Changes, command.PartitionChange{
-				Partition: n, PartitionEpoch: 1, Leader: 1, ISR: both[:1], Layout: &command.Layout{Replicas: both, Dirs: dirs, Adding: both[1:], MinISR: 1},
+				Partition:      n,
+				PartitionEpoch: 1,
+				Leader:         1,
+				ISR:            both[:1],
+				Layout:         &command.Layout{Replicas: both, Dirs: dirs, Adding: both[1:], MinISR: 1},
 			})
 		}
 		moved.Changes = moved.Changes[1:]

@@ -47,10 +47,14 @@ func (a afterLogin) Serve(ctx context.Context, c *api.Conn, q *wire.Request, out
 
 func startWithLogins(t testing.TB, sockets int, sessionMax time.Duration) *memory {
 	logins, err := sasl.New(sasl.Config{Broker: config.Broker{SASL: config.SASL{FailureDelay: 100 * time.Millisecond, Listeners: map[string]config.SASLListener{
-		"TEST": {Enabled: []string{config.Plain, config.SCRAM256}, ReceiveBytes: 512 << 10, Mechanisms: map[string]config.SASLMechanism{
-			config.Plain:    {JAAS: "org.apache.kafka.common.security.plain.PlainLoginModule required user_alice=secret;", SessionMax: sessionMax},
-			config.SCRAM256: {},
-		}},
+		"TEST": {
+			Enabled:      []string{config.Plain, config.SCRAM256},
+			ReceiveBytes: 512 << 10,
+			Mechanisms: map[string]config.SASLMechanism{
+				config.Plain:    {JAAS: "org.apache.kafka.common.security.plain.PlainLoginModule required user_alice=secret;", SessionMax: sessionMax},
+				config.SCRAM256: {},
+			},
+		},
 	}}}})
 	require.NoError(t, err)
 	s, m := startMemory(t, Config{Handler: afterLogin{t, api.New(api.Config{Cluster: emptyCluster{}})}, SASL: logins, MaxSockets: sockets})

@@ -32,8 +32,11 @@ func (c *conn) awaitQuotas(q *wire.Request) error {
 		return nil // no user to charge yet
 	}
 	return c.info.Quota.Begin(quota.Request{
-		Principal: c.info.Principal, ClientID: q.ClientID, Bytes: q.Bytes, Produce: q.Key == wire.KeyProduce,
-		Parks: q.Key == kmsg.JoinGroup.Int16() || q.Key == kmsg.SyncGroup.Int16(),
+		Principal: c.info.Principal,
+		ClientID:  q.ClientID,
+		Bytes:     q.Bytes,
+		Produce:   q.Key == wire.KeyProduce,
+		Parks:     q.Key == kmsg.JoinGroup.Int16() || q.Key == kmsg.SyncGroup.Int16(),
 	})
 }
 

@@ -86,7 +86,12 @@ func (w *world) broker(t *testing.T, net *memnet.Net, id cluster.BrokerID, openi
 		return peer.Endpoint{Node: id, Address: names[id] + ":1"}, true
 	})
 	return New(Config{
-		Self: id, Metadata: w, Controller: w, Mesh: mesh, Timeout: 10 * time.Second, DiskFull: func() bool { return false },
+		Self:       id,
+		Metadata:   w,
+		Controller: w,
+		Mesh:       mesh,
+		Timeout:    10 * time.Second,
+		DiskFull:   func() bool { return false },
 		AwaitLeadership: func(ctx context.Context, _ cluster.TopicPartition) bool {
 			select {
 			case <-time.After(opening):

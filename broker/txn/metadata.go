@@ -91,7 +91,11 @@ type Metadata struct {
 // UnknownMetadata returns the Metadata of an id that has no record.
 func UnknownMetadata() Metadata {
 	return Metadata{
-		Producer: NoProducer, LastEpoch: cluster.NoProducerEpoch, PreviousID: cluster.NoProducerID, NextID: cluster.NoProducerID, StartMs: -1,
+		Producer:   NoProducer,
+		LastEpoch:  cluster.NoProducerEpoch,
+		PreviousID: cluster.NoProducerID,
+		NextID:     cluster.NoProducerID,
+		StartMs:    -1,
 	}
 }
 

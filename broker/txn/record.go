@@ -44,10 +44,17 @@ func ParseKey(key []byte) (string, bool) {
 // Value encodes Kafka's TransactionLogValue.
 func (m Metadata) Value() []byte {
 	v := kmsg.TxnMetadataValue{
-		Version: txnLogValueVersion, ProducerID: int64(m.Producer.ID), ProducerEpoch: int16(m.Producer.Epoch),
-		PreviousProducerID: int64(m.PreviousID), NextProducerID: int64(m.NextID), NextProducerEpoch: int16(cluster.NoProducerEpoch),
-		State: kmsg.TransactionState(m.State), ClientTransactionVersion: m.Version,
-		TimeoutMillis: m.TimeoutMs, StartTimestamp: m.StartMs, LastUpdateTimestamp: m.UpdateMs,
+		Version:                  txnLogValueVersion,
+		ProducerID:               int64(m.Producer.ID),
+		ProducerEpoch:            int16(m.Producer.Epoch),
+		PreviousProducerID:       int64(m.PreviousID),
+		NextProducerID:           int64(m.NextID),
+		NextProducerEpoch:        int16(cluster.NoProducerEpoch),
+		State:                    kmsg.TransactionState(m.State),
+		ClientTransactionVersion: m.Version,
+		TimeoutMillis:            m.TimeoutMs,
+		StartTimestamp:           m.StartMs,
+		LastUpdateTimestamp:      m.UpdateMs,
 	}
 	if m.State != Empty { // Kafka expects a null partition list only in Empty
 		v.Topics = []kmsg.TxnMetadataValueTopic{}
@@ -68,10 +75,15 @@ func ParseValue(value []byte) (Metadata, error) {
 		return Metadata{}, fmt.Errorf("%w: %w", ErrMalformedRecord, err)
 	}
 	m := Metadata{
-		Producer:  Producer{cluster.ProducerID(v.ProducerID), cluster.ProducerEpoch(v.ProducerEpoch)},
-		LastEpoch: cluster.NoProducerEpoch, PreviousID: cluster.ProducerID(v.PreviousProducerID), NextID: cluster.ProducerID(v.NextProducerID),
-		State: State(v.State), Version: v.ClientTransactionVersion,
-		TimeoutMs: v.TimeoutMillis, StartMs: v.StartTimestamp, UpdateMs: v.LastUpdateTimestamp,
+		Producer:   Producer{cluster.ProducerID(v.ProducerID), cluster.ProducerEpoch(v.ProducerEpoch)},
+		LastEpoch:  cluster.NoProducerEpoch,
+		PreviousID: cluster.ProducerID(v.PreviousProducerID),
+		NextID:     cluster.ProducerID(v.NextProducerID),
+		State:      State(v.State),
+		Version:    v.ClientTransactionVersion,
+		TimeoutMs:  v.TimeoutMillis,
+		StartMs:    v.StartTimestamp,
+		UpdateMs:   v.LastUpdateTimestamp,
 	}
 	if v.Version < 0 || v.Version > txnLogValueVersion || m.State < Empty || m.State > CompleteAbort || v.ProducerID < 0 || v.ProducerEpoch < 0 {
 		return Metadata{}, fmt.Errorf("%w: version %d, state %d, producer %v", ErrMalformedRecord, v.Version, v.State, m.Producer)

@@ -8,8 +8,16 @@ import (
 )
 
 var sample = Metadata{
-	Producer: Producer{7, 3}, LastEpoch: -1, PreviousID: 5, NextID: 9, State: PrepareCommit,
-	Partitions: []Partition{{"a", 0}, {"a", 2}, {"b", 1}}, Version: Version2, TimeoutMs: 60000, StartMs: 1000, UpdateMs: 2000,
+	Producer:   Producer{7, 3},
+	LastEpoch:  -1,
+	PreviousID: 5,
+	NextID:     9,
+	State:      PrepareCommit,
+	Partitions: []Partition{{"a", 0}, {"a", 2}, {"b", 1}},
+	Version:    Version2,
+	TimeoutMs:  60000,
+	StartMs:    1000,
+	UpdateMs:   2000,
 }
 
 // Apache Kafka 4.4's TransactionLogKey and TransactionLogValue wrote these.

@@ -18,8 +18,12 @@ const retryPauseMax = 2 * time.Second
 func (s *shard) completeTransaction(id string, m txn.Metadata) {
 	cfg := &s.c.cfg
 	marker := txnroute.Marker{
-		TransactionalID: id, ProducerID: m.Producer.ID, ProducerEpoch: m.Producer.Epoch,
-		CoordinatorEpoch: int32(s.epoch), Commit: m.State == txn.PrepareCommit, Version: m.Version,
+		TransactionalID:  id,
+		ProducerID:       m.Producer.ID,
+		ProducerEpoch:    m.Producer.Epoch,
+		CoordinatorEpoch: int32(s.epoch),
+		Commit:           m.State == txn.PrepareCommit,
+		Version:          m.Version,
 	}
 	cfg.Hook(StepPrepared)
 	if !s.retry(id, func() error { return cfg.Markers.WriteMarkers(s.ctx, marker, m.Partitions) }) {

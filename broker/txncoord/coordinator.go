@@ -70,8 +70,14 @@ func New(cfg Config) *Coordinator {
 	}
 	c := &Coordinator{cfg: cfg}
 	c.runtime = coordruntime.New(coordruntime.Config{
-		Topic: txn.Topic, Views: cfg.Views, Schema: schema{}, NewMachine: c.newShard,
-		Timestamp: cfg.Now, LimitHit: cfg.LimitHit, Logger: cfg.Logger, LazyFollowers: true,
+		Topic:         txn.Topic,
+		Views:         cfg.Views,
+		Schema:        schema{},
+		NewMachine:    c.newShard,
+		Timestamp:     cfg.Now,
+		LimitHit:      cfg.LimitHit,
+		Logger:        cfg.Logger,
+		LazyFollowers: true,
 	})
 	return c
 }
@@ -97,7 +103,11 @@ type Stats struct {
 // Stats returns the current counts.
 func (c *Coordinator) Stats() Stats {
 	s := Stats{
-		Open: map[txn.State]int64{}, Committed: c.committed.Load(), Aborted: c.aborted.Load(), TimedOut: c.timedOut.Load(), Expired: c.expired.Load(),
+		Open:      map[txn.State]int64{},
+		Committed: c.committed.Load(),
+		Aborted:   c.aborted.Load(),
+		TimedOut:  c.timedOut.Load(),
+		Expired:   c.expired.Load(),
 	}
 	for state := txn.Ongoing; state.IsOpen(); state++ {
 		s.Open[state] = c.open[state].Load()

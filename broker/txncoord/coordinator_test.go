@@ -100,7 +100,12 @@ func TestTheNextCoordinatorCompletesADecision(t *testing.T) {
 		k.elect(1)
 		require.NoError(t, <-early)
 		require.Equal(t, []txnroute.Marker{{
-			TransactionalID: "x", ProducerID: p.ID, ProducerEpoch: next.Epoch, CoordinatorEpoch: 3, Commit: true, Version: txn.Version2,
+			TransactionalID:  "x",
+			ProducerID:       p.ID,
+			ProducerEpoch:    next.Epoch,
+			CoordinatorEpoch: 3,
+			Commit:           true,
+			Version:          txn.Version2,
 		}}, k.written())
 	})
 }

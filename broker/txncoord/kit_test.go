@@ -70,7 +70,9 @@ func bubbleOn(t *testing.T, fs disk.FS, dir string, run func(t *testing.T, k *ki
 		now := func() time.Time { return time.Now().Add(time.Duration(k.skew.Load())).Round(0) }
 		tp, one := cluster.TopicPartition{Topic: cluster.NewTopicID()}, []cluster.BrokerID{1}
 		img, _, err := image.Empty().Apply(image.Position{Index: 1, Term: 1}, command.Command{
-			Level: command.Level, ControllerEpoch: 1, Records: append([]command.Record{
+			Level:           command.Level,
+			ControllerEpoch: 1,
+			Records: append([]command.Record{
 				command.ControllerStarted{Node: 1},
 				command.ClusterCreated{ClusterID: "c"},
 				command.TopicCreated{ID: tp.Topic, Name: txn.Topic, Partitions: 1},
@@ -87,7 +89,13 @@ func bubbleOn(t *testing.T, fs disk.FS, dir string, run func(t *testing.T, k *ki
 		log, err := locallog.Open(locallog.Config{FS: fs, Dir: dir + "/log", Settings: partition.LogSettings(settings), LogStart: cluster.NoOffset})
 		require.NoError(t, err)
 		k.log = &replica{Partition: partition.New(partition.Config{
-			TopicPartition: tp, Topic: txn.Topic, Self: 1, Settings: settings, Log: log, HighWatermark: cluster.NoOffset, Now: now,
+			TopicPartition: tp,
+			Topic:          txn.Topic,
+			Self:           1,
+			Settings:       settings,
+			Log:            log,
+			HighWatermark:  cluster.NoOffset,
+			Now:            now,
 		})}
 		defer k.log.Close(true)
 
@@ -95,7 +103,12 @@ func bubbleOn(t *testing.T, fs disk.FS, dir string, run func(t *testing.T, k *ki
 		require.NoError(t, err)
 		var ids atomic.Int64
 		k.Coordinator = New(Config{
-			Node: 1, Transactions: broker.Transactions, Views: views, Markers: k, Now: now, Image: func() *image.Image { return img },
+			Node:          1,
+			Transactions:  broker.Transactions,
+			Views:         views,
+			Markers:       k,
+			Now:           now,
+			Image:         func() *image.Image { return img },
 			Leads:         func(cluster.TopicPartition) bool { return !k.deposed.Load() },
 			NewProducerID: func(context.Context) (cluster.ProducerID, error) { return cluster.ProducerID(ids.Add(1)), nil },
 		})
@@ -110,7 +123,11 @@ func bubbleOn(t *testing.T, fs disk.FS, dir string, run func(t *testing.T, k *ki
 func (k *kit) elect(leader cluster.BrokerID) {
 	k.epoch++
 	finish, err := k.log.BeginRole(partition.Leadership{
-		Leader: leader, LeaderEpoch: k.epoch, PartitionEpoch: cluster.PartitionEpoch(k.epoch), Replicas: []cluster.BrokerID{1, 2}, ISR: []cluster.BrokerID{leader},
+		Leader:         leader,
+		LeaderEpoch:    k.epoch,
+		PartitionEpoch: cluster.PartitionEpoch(k.epoch),
+		Replicas:       []cluster.BrokerID{1, 2},
+		ISR:            []cluster.BrokerID{leader},
 	})
 	require.NoError(k.t, err)
 	require.Nil(k.t, finish, "there is no tier to read")

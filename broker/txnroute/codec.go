@@ -102,8 +102,12 @@ const encodedPartitionBytesMin = 18
 
 func readMarkerCall(in *varint.Reader) markerCall {
 	c := markerCall{Marker: Marker{
-		TransactionalID: in.String(), ProducerID: cluster.ProducerID(in.Int()), ProducerEpoch: cluster.ProducerEpoch(in.Int16()),
-		CoordinatorEpoch: in.Int32(), Commit: in.Bool(), Version: in.Int16(),
+		TransactionalID:  in.String(),
+		ProducerID:       cluster.ProducerID(in.Int()),
+		ProducerEpoch:    cluster.ProducerEpoch(in.Int16()),
+		CoordinatorEpoch: in.Int32(),
+		Commit:           in.Bool(),
+		Version:          in.Int16(),
 	}}
 	c.to = make([]partitionEpoch, in.Count(encodedPartitionBytesMin))
 	for i := range c.to {
@@ -136,7 +140,10 @@ func (c verifyCall) appendTo(b []byte) []byte {
 
 func readVerifyCall(in *varint.Reader) verifyCall {
 	c := verifyCall{Verification: Verification{
-		TransactionalID: in.String(), ProducerID: cluster.ProducerID(in.Int()), ProducerEpoch: cluster.ProducerEpoch(in.Int16()), Add: in.Bool(),
+		TransactionalID: in.String(),
+		ProducerID:      cluster.ProducerID(in.Int()),
+		ProducerEpoch:   cluster.ProducerEpoch(in.Int16()),
+		Add:             in.Bool(),
 	}, epoch: cluster.LeaderEpoch(in.Int32())}
 	n := in.Count(encodedPartitionBytesMin)
 	c.Partitions, c.topics = make([]txn.Partition, n), make([]cluster.TopicID, n)

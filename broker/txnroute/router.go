@@ -74,12 +74,19 @@ func New(cfg Config) *Router {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	r := &Router{
-		cfg: cfg, appending: map[cluster.ProducerID]bool{}, newestEpochs: map[cluster.TopicPartition]cluster.LeaderEpoch{},
+		cfg:          cfg,
+		appending:    map[cluster.ProducerID]bool{},
+		newestEpochs: map[cluster.TopicPartition]cluster.LeaderEpoch{},
 	}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	r.changed.Store(new(make(chan struct{})))
 	r.streams = ordered.New(ordered.Config{
-		Mesh: cfg.Mesh, Kind: streamKind, BytesMax: frameBytesMax, CallsMax: callsInFlightMax, Accept: r.acceptStream, Logger: cfg.Logger,
+		Mesh:     cfg.Mesh,
+		Kind:     streamKind,
+		BytesMax: frameBytesMax,
+		CallsMax: callsInFlightMax,
+		Accept:   r.acceptStream,
+		Logger:   cfg.Logger,
 	})
 	r.unsubscribe = cfg.Watch.Subscribe(r.onImageChange)
 	r.streams.Listen()

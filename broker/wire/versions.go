@@ -52,7 +52,13 @@ func (a *API) IsFlexible(version int16) bool { return version >= a.Flexible }
 
 // Fetch describes the Fetch API. It is declared here because both the client handlers and replication serve it.
 var Fetch = API{
-	Key: KeyFetch, Name: "Fetch", Min: 4, Max: 18, AdvertisedMin: 4, Older: 4, Flexible: 12,
+	Key:           KeyFetch,
+	Name:          "Fetch",
+	Min:           4,
+	Max:           18,
+	AdvertisedMin: 4,
+	Older:         4,
+	Flexible:      12,
 	Shape: ParseShape("i32@-14 i32 i32 i32@3- i8@4- i32@7- i32@7- " +
 		"[ str@-12 uuid@13- [ i32 i32@9- i64 i32@12- i64@5- i32 ] ] " +
 		"[ str@-12 uuid@13- ( i32 ) ]@7- str@11-"),

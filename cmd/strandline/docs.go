@@ -48,13 +48,18 @@ func commandReference() string {
 func newDocsCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "docs", Short: "Print generated reference pages", Hidden: true}
 	for _, p := range docsPages() {
-		cmd.AddCommand(&cobra.Command{Use: p.name, Short: p.file, Args: usage.ExactArgs(0, "no argument"), RunE: func(*cobra.Command, []string) error {
-			text, err := p.text()
-			if err == nil {
-				_, err = fmt.Fprint(output.Stdout, text)
-			}
-			return err
-		}})
+		cmd.AddCommand(&cobra.Command{
+			Use:   p.name,
+			Short: p.file,
+			Args:  usage.ExactArgs(0, "no argument"),
+			RunE: func(*cobra.Command, []string) error {
+				text, err := p.text()
+				if err == nil {
+					_, err = fmt.Fprint(output.Stdout, text)
+				}
+				return err
+			},
+		})
 	}
 	cmd.AddCommand(newManCommand())
 	return cmd

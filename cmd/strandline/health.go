@@ -32,7 +32,9 @@ func newHealthCommand() *cobra.Command {
 	var wait bool
 	var timeout time.Duration
 	cmd := &cobra.Command{
-		Use: "health", Short: "Check that the node on this machine is ready", Args: usage.ExactArgs(0, "no argument"),
+		Use:   "health",
+		Short: "Check that the node on this machine is ready",
+		Args:  usage.ExactArgs(0, "no argument"),
 		Long: "Ask one node's /readyz, and exit with 0 if it is ready or with 1 and the reasons.\n" +
 			"A restarted broker is ready once its replicas are in sync again.\n" +
 			"The default address uses https if the client settings use TLS.\n" +

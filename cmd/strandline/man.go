@@ -14,7 +14,9 @@ import (
 
 func newManCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "man DIR", Short: "Write a man page for each command", Args: usage.ExactArgs(1, "a folder"),
+		Use:   "man DIR",
+		Short: "Write a man page for each command",
+		Args:  usage.ExactArgs(1, "a folder"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if err := os.MkdirAll(args[0], 0o755); err != nil {
 				return err

@@ -35,7 +35,10 @@ func newVersionCommand() *cobra.Command {
 				return err
 			case "json":
 				return json.NewEncoder(output.Stdout).Encode(map[string]any{
-					"version": version, "commit": commit, "go": runtime.Version(), "formats": serve.Formats(),
+					"version": version,
+					"commit":  commit,
+					"go":      runtime.Version(),
+					"formats": serve.Formats(),
 				})
 			}
 			return usage.Errorf("-o %s: want text or json", form)

@@ -52,11 +52,15 @@ func TestCommentsCiteExistingPages(t *testing.T) {
 }
 
 func TestCommentFaultsAreFound(t *testing.T) {
-	tree := fstest.MapFS{"docs/a.md": {}, "p/FORMAT.md": {}, "p/p.go": {Data: []byte(`package p
+	tree := fstest.MapFS{
+		"docs/a.md":   {},
+		"p/FORMAT.md": {},
+		"p/p.go": {Data: []byte(`package p
 // Whoever holds the lock writes.
 var s = "// somebody" // the whole file, whose format is in FORMAT.md and docs/a.md
 var f func() /* nil: nobody; see plan.md */
-`)}}
+`)},
+	}
 	require.Equal(t, []string{
 		`p/p.go:4: plan.md is not a page of this project`,
 	}, commentFaults(t, tree, "p/p.go"))

@@ -19,10 +19,18 @@ import (
 
 // libraryMethods are the names that a library calls on any type that has them.
 var libraryMethods = map[string]string{
-	"Less": "container/heap", "Swap": "container/heap", "Push": "container/heap", "Pop": "container/heap",
-	"Is": "errors", "Unwrap": "errors", "Network": "net.Addr",
-	"MarshalJSON": "encoding/json", "MarshalText": "encoding/json", "UnmarshalText": "encoding/json",
-	"Collect": "Prometheus", "Unregister": "Prometheus",
+	"Less":             "container/heap",
+	"Swap":             "container/heap",
+	"Push":             "container/heap",
+	"Pop":              "container/heap",
+	"Is":               "errors",
+	"Unwrap":           "errors",
+	"Network":          "net.Addr",
+	"MarshalJSON":      "encoding/json",
+	"MarshalText":      "encoding/json",
+	"UnmarshalText":    "encoding/json",
+	"Collect":          "Prometheus",
+	"Unregister":       "Prometheus",
 	"OnBrokerThrottle": "a hook of franz-go",
 }
 

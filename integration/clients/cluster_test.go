@@ -26,8 +26,17 @@ func groupOn(t *testing.T, c *kit.Cluster, kind, topic string) *group {
 	client, protocol, _ := strings.Cut(kind, " ")
 	producer := c.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	g := &group{
-		t: t, client: client, protocol: protocol, name: client + "-" + protocol, topic: topic, subscription: topic, session: 20 * time.Second,
-		bootstrap: strings.Join(c.Addrs(), ","), kgo: producer, admin: kadm.NewClient(producer), seen: map[[2]int]int{},
+		t:            t,
+		client:       client,
+		protocol:     protocol,
+		name:         client + "-" + protocol,
+		topic:        topic,
+		subscription: topic,
+		session:      20 * time.Second,
+		bootstrap:    strings.Join(c.Addrs(), ","),
+		kgo:          producer,
+		admin:        kadm.NewClient(producer),
+		seen:         map[[2]int]int{},
 	}
 	t.Cleanup(g.end)
 	return g

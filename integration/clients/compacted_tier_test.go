@@ -24,9 +24,13 @@ import (
 func TestEveryClientReadsEmptiedObjects(t *testing.T) {
 	t.Parallel()
 	s := kit.Start(t, map[string]string{
-		"remote.store.url": "file://" + filepath.Join(t.TempDir(), "tier"), "remote.log.manager.task.interval.ms": "100",
-		"remote.manifest.interval.ms": "200", "remote.object.delete.delay.ms": "300", "log.cleaner.backoff.ms": "100",
-		"group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "3",
+		"remote.store.url":                    "file://" + filepath.Join(t.TempDir(), "tier"),
+		"remote.log.manager.task.interval.ms": "100",
+		"remote.manifest.interval.ms":         "200",
+		"remote.object.delete.delay.ms":       "300",
+		"log.cleaner.backoff.ms":              "100",
+		"group.initial.rebalance.delay.ms":    "0",
+		"offsets.topic.num.partitions":        "3",
 	})
 	const topic = "table"
 	_, errOut, code := s.CLI("", "topic", "create", topic, "--partitions", "1", "--config", "cleanup.policy=compact", "--config", "remote.storage.enable=true",
@@ -65,7 +69,10 @@ func TestEveryClientReadsEmptiedObjects(t *testing.T) {
 
 	t.Run("strandline consume reaches the end", func(t *testing.T) {
 		for args, want := range map[string]int{
-			"--exit-at-end": len(left), "--exit-at-end --isolation-level read_committed": len(left), "--exit-at-end --group cli": len(left), "--last 3": 3,
+			"--exit-at-end": len(left),
+			"--exit-at-end --isolation-level read_committed": len(left),
+			"--exit-at-end --group cli":                      len(left),
+			"--last 3":                                       3,
 		} {
 			out, errOut, code := s.CLI("", append([]string{"consume", topic}, strings.Fields(args)...)...)
 			require.Zero(t, code, errOut)

@@ -243,8 +243,12 @@ func newKafkaGo(_ *testing.T, addr string) driver {
 
 func (k kafkaGo) produce(topic, codec string, _ bool, records []record) error {
 	w := &kafkago.Writer{
-		Addr: kafkago.TCP(k.addr), Topic: topic, RequiredAcks: kafkago.RequireAll, BatchTimeout: 10 * time.Millisecond, BatchBytes: 900_000,
-		Balancer: kafkago.BalancerFunc(func(kafkago.Message, ...int) int { return 1 }),
+		Addr:         kafkago.TCP(k.addr),
+		Topic:        topic,
+		RequiredAcks: kafkago.RequireAll,
+		BatchTimeout: 10 * time.Millisecond,
+		BatchBytes:   900_000,
+		Balancer:     kafkago.BalancerFunc(func(kafkago.Message, ...int) int { return 1 }),
 	}
 	defer w.Close()
 	if codec != "none" {

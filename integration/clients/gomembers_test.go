@@ -26,7 +26,9 @@ const memberVariable = "STRANDLINE_TEST_MEMBER"
 // goMembers are the members of a group by clients of Go. Each returns once
 // standard input has ended and it has left the group.
 var goMembers = map[string]func(ctx context.Context, m *voice) error{
-	"franz-go": franzMember, "sarama": saramaMember, "kafka-go": kafkaGoMember,
+	"franz-go": franzMember,
+	"sarama":   saramaMember,
+	"kafka-go": kafkaGoMember,
 }
 
 // voice holds a member's settings and reports events in member.py's format.
@@ -224,9 +226,16 @@ func saramaMember(ctx context.Context, v *voice) error {
 // it was given.
 func kafkaGoMember(ctx context.Context, v *voice) error {
 	g, err := kafkago.NewConsumerGroup(kafkago.ConsumerGroupConfig{
-		ID: v.group, Brokers: strings.Split(v.addr, ","), Topics: []string{v.topic}, GroupBalancers: []kafkago.GroupBalancer{kafkago.RoundRobinGroupBalancer{}},
-		HeartbeatInterval: heartbeatInterval, SessionTimeout: v.session, RebalanceTimeout: 5 * time.Second, JoinGroupBackoff: 100 * time.Millisecond,
-		StartOffset: kafkago.FirstOffset, Dialer: kafkaGoDialer(v),
+		ID:                v.group,
+		Brokers:           strings.Split(v.addr, ","),
+		Topics:            []string{v.topic},
+		GroupBalancers:    []kafkago.GroupBalancer{kafkago.RoundRobinGroupBalancer{}},
+		HeartbeatInterval: heartbeatInterval,
+		SessionTimeout:    v.session,
+		RebalanceTimeout:  5 * time.Second,
+		JoinGroupBackoff:  100 * time.Millisecond,
+		StartOffset:       kafkago.FirstOffset,
+		Dialer:            kafkaGoDialer(v),
 	})
 	if err != nil {
 		return err

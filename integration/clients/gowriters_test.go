@@ -74,9 +74,14 @@ func saramaWriter(v *voice) error {
 // kafkaGoWriter has no idempotence, and one request in flight for each partition.
 func kafkaGoWriter(v *voice) error {
 	w := &kafkago.Writer{
-		Addr: kafkago.TCP(strings.Split(v.addr, ",")...), Topic: v.topic, Transport: &kafkago.Transport{ClientID: v.writer},
-		RequiredAcks: kafkago.RequireAll, Async: true, BatchTimeout: 500 * time.Millisecond, MaxAttempts: 500,
-		Balancer: kafkago.BalancerFunc(func(m kafkago.Message, _ ...int) int { return m.WriterData.(int) % groupPartitions }),
+		Addr:         kafkago.TCP(strings.Split(v.addr, ",")...),
+		Topic:        v.topic,
+		Transport:    &kafkago.Transport{ClientID: v.writer},
+		RequiredAcks: kafkago.RequireAll,
+		Async:        true,
+		BatchTimeout: 500 * time.Millisecond,
+		MaxAttempts:  500,
+		Balancer:     kafkago.BalancerFunc(func(m kafkago.Message, _ ...int) int { return m.WriterData.(int) % groupPartitions }),
 		Completion: func(messages []kafkago.Message, err error) {
 			if err != nil {
 				v.say("failed", err)

@@ -46,9 +46,13 @@ func newGroup(t *testing.T, client, protocol string, session time.Duration) *gro
 	g := &group{t: t, client: client, protocol: protocol, name: "g", topic: "t", subscription: "t", session: session, seen: map[[2]int]int{}}
 	t.Cleanup(g.end)
 	g.server = kit.Start(t, map[string]string{
-		"group.min.session.timeout.ms": "1000", "group.initial.rebalance.delay.ms": "200", "offsets.topic.num.partitions": "3",
-		"group.consumer.min.session.timeout.ms": "1000", "group.consumer.session.timeout.ms": fmt.Sprint(session.Milliseconds()),
-		"group.consumer.min.heartbeat.interval.ms": "100", "group.consumer.heartbeat.interval.ms": "300",
+		"group.min.session.timeout.ms":             "1000",
+		"group.initial.rebalance.delay.ms":         "200",
+		"offsets.topic.num.partitions":             "3",
+		"group.consumer.min.session.timeout.ms":    "1000",
+		"group.consumer.session.timeout.ms":        fmt.Sprint(session.Milliseconds()),
+		"group.consumer.min.heartbeat.interval.ms": "100",
+		"group.consumer.heartbeat.interval.ms":     "300",
 	})
 	g.server.Set("listeners", "PLAINTEXT://"+g.server.Addr) // the same after a restart
 	g.bootstrap = g.server.Addr

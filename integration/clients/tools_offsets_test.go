@@ -22,8 +22,10 @@ func TestKafkaOffsetsOverTwoTiers(t *testing.T) {
 	t.Parallel()
 	s := kit.Start(t, map[string]string{
 		"remote.store.url":                    "file://" + filepath.Join(t.TempDir(), "store"),
-		"remote.log.manager.task.interval.ms": "100", "log.retention.check.interval.ms": "100", "log.initial.task.delay.ms": "100",
-		"log.segment.delete.delay.ms": "100",
+		"remote.log.manager.task.interval.ms": "100",
+		"log.retention.check.interval.ms":     "100",
+		"log.initial.task.delay.ms":           "100",
+		"log.segment.delete.delay.ms":         "100",
 	})
 	_, errOut, code := s.CLI("", "topic", "create", "tiered", "--config", "internal.segment.bytes=20000", "--config", "local.retention.bytes=1")
 	require.Zero(t, code, errOut)
@@ -50,7 +52,9 @@ func TestKafkaOffsetsOverTwoTiers(t *testing.T) {
 
 	stamp := strings.Fields(runKcat(t, s, "", "-C", "-t", "tiered", "-p", "0", "-o", "1000", "-c", "1", "-q", "-f", "%T\n"))[0]
 	for spec, want := range map[string][2]int64{
-		"earliest-local": {0, p.LocalStartOffset}, "latest-tiered": {-1, p.RemoteEndOffset - 1}, "earliest-pending-upload": {-1, p.RemoteEndOffset},
+		"earliest-local":          {0, p.LocalStartOffset},
+		"latest-tiered":           {-1, p.RemoteEndOffset - 1},
+		"earliest-pending-upload": {-1, p.RemoteEndOffset},
 	} {
 		out := tool(t, s, "", "GetOffsetShell", "--topic-partitions", "local:0,tiered:0", "--time", spec)
 		got := map[string]int64{}

@@ -31,7 +31,10 @@ func TestManyBrokers(t *testing.T) {
 	}
 	store := t.TempDir()
 	c := kit.NewClusterOn(t, ownSessions{t}, 3, map[string]string{
-		"remote.store.url": "file://" + store, "bucket.write.min.bytes": "0", "bucket.write.linger.ms": "10", "bucket.write.retention.ms": "20000",
+		"remote.store.url":             "file://" + store,
+		"bucket.write.min.bytes":       "0",
+		"bucket.write.linger.ms":       "10",
+		"bucket.write.retention.ms":    "20000",
 		"bucket.write.adaptive.enable": "false", // the producer waits for each record
 	})
 	for range size - 3 {

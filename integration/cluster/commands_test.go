@@ -65,9 +65,13 @@ func (c console) awaitVoters() {
 func TestCommandsSpeakForTheWholeCluster(t *testing.T) {
 	tier := t.TempDir()
 	c := console{kit.StartCluster(t, 3, map[string]string{
-		"admin.listeners": "", "remote.store.url": "file://" + tier, "remote.log.manager.task.interval.ms": "100",
-		"remote.object.delete.delay.ms": "100", "remote.manifest.interval.ms": "100",
-		"offsets.topic.num.partitions": "3", "group.initial.rebalance.delay.ms": "0",
+		"admin.listeners":                     "",
+		"remote.store.url":                    "file://" + tier,
+		"remote.log.manager.task.interval.ms": "100",
+		"remote.object.delete.delay.ms":       "100",
+		"remote.manifest.interval.ms":         "100",
+		"offsets.topic.num.partitions":        "3",
+		"group.initial.rebalance.delay.ms":    "0",
 	}), t}
 	c.awaitVoters()
 	c.does("topic create t --partitions 3 --replication-factor 1 --config internal.segment.bytes=2048")
@@ -135,7 +139,9 @@ func TestStatusNamesTheCommandThatElectsTheLongest(t *testing.T) {
 	c.Start()
 	create := kmsg.NewPtrCreateTopicsRequest()
 	create.Topics = []kmsg.CreateTopicsRequestTopic{{
-		Topic: "t", NumPartitions: -1, ReplicationFactor: -1,
+		Topic:             "t",
+		NumPartitions:     -1,
+		ReplicationFactor: -1,
 		ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{4, 2, 3}}},
 		Configs:           []kmsg.CreateTopicsRequestTopicConfig{{Name: "min.insync.replicas", Value: new("1")}},
 	}}

@@ -28,12 +28,21 @@ func TestGroupsBelowMinISRGetACoordinatorsCode(t *testing.T) {
 	c.Node(leader%3 + 1).Kill()
 
 	conn := kit.Dial(t, c.Node(leader).Addr)
-	commit := &kmsg.OffsetCommitRequest{Version: 8, Group: "g", Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{{
-		Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{LeaderEpoch: -1}},
-	}}}
+	commit := &kmsg.OffsetCommitRequest{
+		Version:    8,
+		Group:      "g",
+		Generation: -1,
+		Topics: []kmsg.OffsetCommitRequestTopic{{
+			Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{LeaderEpoch: -1}},
+		}},
+	}
 	join := &kmsg.ConsumerGroupHeartbeatRequest{
-		Version: 1, Group: "h", MemberID: "m", RebalanceTimeoutMillis: 60_000,
-		SubscribedTopicNames: []string{"t"}, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
+		Version:                1,
+		Group:                  "h",
+		MemberID:               "m",
+		RebalanceTimeoutMillis: 60_000,
+		SubscribedTopicNames:   []string{"t"},
+		Topics:                 []kmsg.ConsumerGroupHeartbeatRequestTopic{},
 	}
 	kit.Eventually(t, kit.ClusterTimeout, "the coordinator refuses both requests", func() bool {
 		refused := true

@@ -19,10 +19,16 @@ func TestFirstProduceAfterCreationOnAnotherBroker(t *testing.T) {
 	leader := controller%3 + 1
 	admin, producer := kit.Dial(t, c.Node(controller).Addr), kit.Dial(t, c.Node(leader).Addr)
 	create := func(name string) {
-		resp := admin.Call(&kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 30_000, Topics: []kmsg.CreateTopicsRequestTopic{{
-			Topic: name, NumPartitions: -1, ReplicationFactor: -1,
-			ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{leader, controller}}},
-		}}})
+		resp := admin.Call(&kmsg.CreateTopicsRequest{
+			Version:       7,
+			TimeoutMillis: 30_000,
+			Topics: []kmsg.CreateTopicsRequestTopic{{
+				Topic:             name,
+				NumPartitions:     -1,
+				ReplicationFactor: -1,
+				ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{leader, controller}}},
+			}},
+		})
 		require.Zero(t, resp.(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode)
 	}
 	checked := 0

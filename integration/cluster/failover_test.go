@@ -23,7 +23,9 @@ import (
 var (
 	endlessSessions = map[string]string{"broker.session.timeout.ms": "600000"}
 	briefSessions   = map[string]string{
-		"broker.session.timeout.ms": "2000", "broker.heartbeat.interval.ms": "300", "offsets.topic.num.partitions": "1",
+		"broker.session.timeout.ms":    "2000",
+		"broker.heartbeat.interval.ms": "300",
+		"offsets.topic.num.partitions": "1",
 	}
 )
 
@@ -31,7 +33,9 @@ var (
 func creationOn(topic string, replicas ...int32) *kmsg.CreateTopicsRequest {
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.Version, req.Topics = 4, []kmsg.CreateTopicsRequestTopic{{
-		Topic: topic, NumPartitions: -1, ReplicationFactor: -1,
+		Topic:             topic,
+		NumPartitions:     -1,
+		ReplicationFactor: -1,
 		ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: replicas}},
 	}}
 	return req
@@ -50,8 +54,14 @@ func produceOfValue(topic string, acks int16, value string) *kmsg.ProduceRequest
 	record.Length = int32(len(record.AppendTo(nil)) - 1)
 	now := time.Now().UnixMilli()
 	batch := (&kmsg.RecordBatch{
-		Magic: 2, FirstTimestamp: now, MaxTimestamp: now, ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1,
-		NumRecords: 1, Records: record.AppendTo(nil),
+		Magic:          2,
+		FirstTimestamp: now,
+		MaxTimestamp:   now,
+		ProducerID:     -1,
+		ProducerEpoch:  -1,
+		FirstSequence:  -1,
+		NumRecords:     1,
+		Records:        record.AppendTo(nil),
 	}).AppendTo(nil)
 	binary.BigEndian.PutUint32(batch[8:], uint32(len(batch)-12))
 	binary.BigEndian.PutUint32(batch[17:], crc32.Checksum(batch[21:], crc32.MakeTable(crc32.Castagnoli)))
@@ -124,9 +134,13 @@ func TestThawedLeaderAcknowledgesNothing(t *testing.T) {
 	}{
 		{produceOfValue("t", 1, "stale"), kerr.NotLeaderForPartition},
 		{produceOfValue("t", -1, "stale"), kerr.NotLeaderForPartition},
-		{&kmsg.ListOffsetsRequest{Version: 2, ReplicaID: -1, Topics: []kmsg.ListOffsetsRequestTopic{
-			{Topic: "t", Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Timestamp: -1}}},
-		}}, kerr.NotLeaderForPartition},
+		{&kmsg.ListOffsetsRequest{
+			Version:   2,
+			ReplicaID: -1,
+			Topics: []kmsg.ListOffsetsRequestTopic{
+				{Topic: "t", Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Timestamp: -1}}},
+			},
+		}, kerr.NotLeaderForPartition},
 		{&kmsg.OffsetFetchRequest{Version: 5, Group: "g"}, kerr.NotCoordinator},
 	}
 	socket := kit.Dial(t, c.Node(old).Addr)
@@ -274,7 +288,9 @@ func TestLastNodeServesAndStopsWithoutAQuorum(t *testing.T) {
 	c.Node(2).Kill()
 	socket := kit.Dial(t, c.Node(3).Addr)
 	create := &kmsg.CreateTopicsRequest{ // outlasts the session
-		Version: 4, TimeoutMillis: 2200, Topics: []kmsg.CreateTopicsRequestTopic{{Topic: "new", NumPartitions: 1, ReplicationFactor: 1}},
+		Version:       4,
+		TimeoutMillis: 2200,
+		Topics:        []kmsg.CreateTopicsRequestTopic{{Topic: "new", NumPartitions: 1, ReplicationFactor: 1}},
 	}
 	for began := time.Now(); time.Since(began) < 2*time.Second; {
 		require.Equal(t, kerr.RequestTimedOut.Code, socket.Call(create).(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode)

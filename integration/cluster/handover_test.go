@@ -32,9 +32,15 @@ func startInBubble(t *testing.T, network *memnet.Net, onDisk func(int, disktest.
 	for i := range nodes {
 		host := fmt.Sprint("n", i+1)
 		props := map[string]string{
-			"node.id": fmt.Sprint(i + 1), "controller.quorum.voters": "1@n1:9093,2@n2:9093,3@n3:9093",
-			"controller.listener.names": "CONTROLLER", "listeners": "PLAINTEXT://" + host + ":9092,CONTROLLER://" + host + ":9093",
-			"admin.listeners": "", "log.dirs": "/logs", "metadata.log.dir": "/metadata", "remote.cache.dir": "/cache", "remote.store.url": "mem:",
+			"node.id":                   fmt.Sprint(i + 1),
+			"controller.quorum.voters":  "1@n1:9093,2@n2:9093,3@n3:9093",
+			"controller.listener.names": "CONTROLLER",
+			"listeners":                 "PLAINTEXT://" + host + ":9092,CONTROLLER://" + host + ":9093",
+			"admin.listeners":           "",
+			"log.dirs":                  "/logs",
+			"metadata.log.dir":          "/metadata",
+			"remote.cache.dir":          "/cache",
+			"remote.store.url":          "mem:",
 		}
 		if i < len(settings) {
 			maps.Copy(props, settings[i])

@@ -31,11 +31,20 @@ type keyedCluster struct {
 
 func newKeyedCluster(t *testing.T, nodes int) *keyedCluster {
 	store := t.TempDir()
-	return &keyedCluster{t: t, store: store, Cluster: kit.NewCluster(t, nodes, map[string]string{
-		"remote.store.url": "file://" + store, "log.cleaner.backoff.ms": "100",
-		"log.retention.check.interval.ms": "100", "log.initial.task.delay.ms": "100", "log.segment.delete.delay.ms": "100",
-		"remote.log.manager.task.interval.ms": "100", "remote.manifest.interval.ms": "300", "remote.object.delete.delay.ms": "200",
-	})}
+	return &keyedCluster{
+		t:     t,
+		store: store,
+		Cluster: kit.NewCluster(t, nodes, map[string]string{
+			"remote.store.url":                    "file://" + store,
+			"log.cleaner.backoff.ms":              "100",
+			"log.retention.check.interval.ms":     "100",
+			"log.initial.task.delay.ms":           "100",
+			"log.segment.delete.delay.ms":         "100",
+			"remote.log.manager.task.interval.ms": "100",
+			"remote.manifest.interval.ms":         "300",
+			"remote.object.delete.delay.ms":       "200",
+		}),
+	}
 }
 
 // keyedTopic is a topic of one partition, and the latest value of each of its keys.

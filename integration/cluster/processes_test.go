@@ -48,8 +48,12 @@ type processes struct {
 
 func newProcesses(t *testing.T, plan chaos.Plan, store *kit.MinIO, evidence string, machines bool) *processes {
 	p := &processes{
-		t: t, network: kit.NewLinks(t), evidence: evidence,
-		stores: map[int32]*kit.Proxy{}, disks: map[int32]*kit.Disk{}, injected: map[chaos.Kind]int{},
+		t:        t,
+		network:  kit.NewLinks(t),
+		evidence: evidence,
+		stores:   map[int32]*kit.Proxy{},
+		disks:    map[int32]*kit.Disk{},
+		injected: map[chaos.Kind]int{},
 	}
 	set := plan.Settings()
 	maps.Copy(set, store.Properties(fmt.Sprint("seed-", plan.Seed)))

@@ -87,7 +87,10 @@ func TestDeletionsHoldOnTheNextLeader(t *testing.T) {
 		c.Write(topic, 0, kit.Numbered("old", 10)...)
 	}
 	c.create("keys", map[string]string{
-		"cleanup.policy": "compact", "internal.segment.bytes": "200", "min.cleanable.dirty.ratio": "0.01", "delete.retention.ms": "1",
+		"cleanup.policy":            "compact",
+		"internal.segment.bytes":    "200",
+		"min.cleanable.dirty.ratio": "0.01",
+		"delete.retention.ms":       "1",
 	}, 1, 2, 3)
 	client := c.Client(kgo.ProducerBatchCompression(kgo.NoCompression()))
 	put := func(key string, value []byte) {

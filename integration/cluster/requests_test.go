@@ -17,9 +17,16 @@ import (
 
 // placedTopic creates one partition on the given brokers, and commits one record.
 func placedTopic(t *testing.T, c *kit.Cluster, name string, replicas ...int32) [16]byte {
-	req := &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 30_000, Topics: []kmsg.CreateTopicsRequestTopic{{
-		Topic: name, NumPartitions: -1, ReplicationFactor: -1, ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: replicas}},
-	}}}
+	req := &kmsg.CreateTopicsRequest{
+		Version:       7,
+		TimeoutMillis: 30_000,
+		Topics: []kmsg.CreateTopicsRequestTopic{{
+			Topic:             name,
+			NumPartitions:     -1,
+			ReplicationFactor: -1,
+			ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: replicas}},
+		}},
+	}
 	created := kit.Dial(t, c.Node(1).Addr).Call(req).(*kmsg.CreateTopicsResponse).Topics[0]
 	require.Zero(t, created.ErrorCode)
 	c.AwaitInSync(name)
@@ -36,9 +43,13 @@ func produceOneRecord(topic string, acks int16, timeout time.Duration) *kmsg.Pro
 }
 
 func latestOffsetFor(conn *kit.Raw, topic string, replica int32) kmsg.ListOffsetsResponseTopicPartition {
-	return conn.Call(&kmsg.ListOffsetsRequest{Version: 7, ReplicaID: replica, Topics: []kmsg.ListOffsetsRequestTopic{{
-		Topic: topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Timestamp: -1, CurrentLeaderEpoch: -1}},
-	}}}).(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0]
+	return conn.Call(&kmsg.ListOffsetsRequest{
+		Version:   7,
+		ReplicaID: replica,
+		Topics: []kmsg.ListOffsetsRequestTopic{{
+			Topic: topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Timestamp: -1, CurrentLeaderEpoch: -1}},
+		}},
+	}).(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0]
 }
 
 // Broker 1 leads, broker 2 follows, and broker 3 has no replica.

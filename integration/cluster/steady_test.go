@@ -26,8 +26,11 @@ import (
 func requireSteady(t *testing.T, buffered int, policy string, disturb func(*kit.Cluster)) {
 	kit.OnlyLong(t, "test-long-steady")
 	c := kit.NewCluster(t, 3, map[string]string{
-		"log.remote.storage.enable": "false", "log.retention.check.interval.ms": "1000", "log.initial.task.delay.ms": "0",
-		"log.segment.delete.delay.ms": "0", "log.cleaner.backoff.ms": "100",
+		"log.remote.storage.enable":       "false",
+		"log.retention.check.interval.ms": "1000",
+		"log.initial.task.delay.ms":       "0",
+		"log.segment.delete.delay.ms":     "0",
+		"log.cleaner.backoff.ms":          "100",
 	}).WithDefaultTimeouts()
 	c.Start()
 	c.CreateTopic("t", 6, 3, "cleanup.policy="+policy, "segment.bytes=16777216", "segment.ms=3000", "retention.bytes=33554432")

@@ -40,9 +40,13 @@ type tiered struct {
 
 func newTiered(t *testing.T, store map[string]string) *tiered {
 	set := map[string]string{
-		"log.retention.check.interval.ms": "100", "log.initial.task.delay.ms": "100", "log.segment.delete.delay.ms": "100",
-		"remote.log.manager.task.interval.ms": "100", "remote.manifest.interval.ms": "300", "remote.object.delete.delay.ms": "200",
-		"remote.upload.deadline.ms": "3000",
+		"log.retention.check.interval.ms":     "100",
+		"log.initial.task.delay.ms":           "100",
+		"log.segment.delete.delay.ms":         "100",
+		"remote.log.manager.task.interval.ms": "100",
+		"remote.manifest.interval.ms":         "300",
+		"remote.object.delete.delay.ms":       "200",
+		"remote.upload.deadline.ms":           "3000",
 	}
 	maps.Copy(set, store)
 	c := kit.NewCluster(t, 3, set)

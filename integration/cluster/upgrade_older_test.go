@@ -25,8 +25,12 @@ func TestUpgradeFromLevel2(t *testing.T) {
 	recent, _ := kit.EarlierBuild(t, kit.Releases[4])
 	builds := []string{kit.Binary(t), previous, recent, kit.Binary(t)}
 	c := kit.NewCluster(t, 3, map[string]string{
-		"offsets.topic.num.partitions": "3", "transaction.state.log.num.partitions": "3", "remote.store.url": "file://" + t.TempDir(),
-		"log.retention.check.interval.ms": "100", "log.initial.task.delay.ms": "100", "remote.log.manager.task.interval.ms": "100",
+		"offsets.topic.num.partitions":         "3",
+		"transaction.state.log.num.partitions": "3",
+		"remote.store.url":                     "file://" + t.TempDir(),
+		"log.retention.check.interval.ms":      "100",
+		"log.initial.task.delay.ms":            "100",
+		"remote.log.manager.task.interval.ms":  "100",
 	})
 	for i, s := range c.Nodes {
 		s.Build = previous

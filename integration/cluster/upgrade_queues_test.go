@@ -19,12 +19,21 @@ func groupKindsAreRefused(t *testing.T, c *kit.Cluster) {
 	conn, none := kit.Dial(t, c.Node(1).Addr), []kmsg.TaskIDs{}
 	defer conn.Close()
 	share := conn.Call(&kmsg.ShareGroupHeartbeatRequest{
-		Version: 1, GroupID: "workers", MemberID: "early", SubscribedTopicNames: []string{"t"},
+		Version:              1,
+		GroupID:              "workers",
+		MemberID:             "early",
+		SubscribedTopicNames: []string{"t"},
 	}).(*kmsg.ShareGroupHeartbeatResponse)
 	require.Equal(t, kerr.UnsupportedVersion.Code, share.ErrorCode)
 	require.Contains(t, *share.ErrorMessage, remedy)
 	streams := conn.Call(&kmsg.StreamsGroupHeartbeatRequest{
-		Group: "app", MemberID: "early", ProcessID: new("early"), RebalanceTimeoutMillis: 60000, ActiveTasks: none, StandbyTasks: none, WarmupTasks: none,
+		Group:                  "app",
+		MemberID:               "early",
+		ProcessID:              new("early"),
+		RebalanceTimeoutMillis: 60000,
+		ActiveTasks:            none,
+		StandbyTasks:           none,
+		WarmupTasks:            none,
 		Topology: &kmsg.StreamsGroupHeartbeatRequestTopology{
 			Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{{SubtopologyID: "0", SourceTopics: []string{"t"}}},
 		},

@@ -255,7 +255,10 @@ type upgradeClients struct {
 func startUpgradeClients(t *testing.T, c *kit.Cluster) *upgradeClients {
 	reader := kit.NewWorkers(t)
 	u := &upgradeClients{
-		t: t, cluster: c, writer: kit.NewWorkers(t), admin: kadm.NewClient(c.Client()),
+		t:             t,
+		cluster:       c,
+		writer:        kit.NewWorkers(t),
+		admin:         kadm.NewClient(c.Client()),
 		producer:      c.Client(kgo.DefaultProduceTopic("t"), kgo.ClientID("zone=zone-1")),
 		transactional: c.Client(kgo.DefaultProduceTopic("once"), kgo.TransactionalID("app"), kgo.TransactionTimeout(10*time.Minute)),
 	}

@@ -168,7 +168,10 @@ func TestChangesWhileCompacting(t *testing.T) {
 	dir := t.TempDir()
 	dirs := []string{filepath.Join(dir, "a"), filepath.Join(dir, "b")}
 	s := kit.New(t, dir, map[string]string{
-		"log.dirs": dirs[0] + "," + dirs[1], "log.cleaner.backoff.ms": "10", "log.segment.delete.delay.ms": "0", "log.retention.check.interval.ms": "200",
+		"log.dirs":                         dirs[0] + "," + dirs[1],
+		"log.cleaner.backoff.ms":           "10",
+		"log.segment.delete.delay.ms":      "0",
+		"log.retention.check.interval.ms":  "200",
 		"remote.log.storage.system.enable": "false",
 	})
 	s.MustStart()

@@ -171,7 +171,9 @@ func TestKilledWhileKeysAreMerged(t *testing.T) {
 	}
 	rng := rand.New(rand.NewPCG(3, 3))
 	s := kit.Start(t, map[string]string{
-		"log.cleaner.backoff.ms": "10", "log.segment.delete.delay.ms": "0", "auto.create.topics.enable": "false",
+		"log.cleaner.backoff.ms":         "10",
+		"log.segment.delete.delay.ms":    "0",
+		"auto.create.topics.enable":      "false",
 		"log.cleaner.dedupe.buffer.size": "16777216", // 98,304 keys
 	})
 	o := subject{at{t, s.Addr}, s.Pid(), filepath.Join(s.Dir, "logs")}

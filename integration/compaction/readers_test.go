@@ -22,7 +22,9 @@ import (
 func TestReadersOfACompactedLog(t *testing.T) {
 	t.Parallel()
 	s := kit.Start(t, map[string]string{
-		"log.cleaner.backoff.ms": "100", "log.cleaner.min.cleanable.ratio": "0.001", "compat.legacy.clients": "true",
+		"log.cleaner.backoff.ms":          "100",
+		"log.cleaner.min.cleanable.ratio": "0.001",
+		"compat.legacy.clients":           "true",
 	})
 	a := at{t, s.Addr}
 	a.create("t", "cleanup.policy=compact", "internal.segment.bytes=20000", "delete.retention.ms=0", "retention.ms=-1")

@@ -32,11 +32,20 @@ type bucket struct {
 
 // newBucket starts a store for the driver "file", "aws" or "minio".
 func newBucket(t testing.TB, driver string) *bucket {
-	b := &bucket{t: t, dir: t.TempDir(), set: map[string]string{
-		"log.cleaner.backoff.ms": "100", "log.retention.check.interval.ms": "100", "log.initial.task.delay.ms": "50", "log.segment.delete.delay.ms": "0",
-		"remote.log.manager.task.interval.ms": "100", "remote.manifest.interval.ms": "200", "remote.object.delete.delay.ms": "500",
-		"log.remote.storage.compacted.enable": "true",
-	}}
+	b := &bucket{
+		t:   t,
+		dir: t.TempDir(),
+		set: map[string]string{
+			"log.cleaner.backoff.ms":              "100",
+			"log.retention.check.interval.ms":     "100",
+			"log.initial.task.delay.ms":           "50",
+			"log.segment.delete.delay.ms":         "0",
+			"remote.log.manager.task.interval.ms": "100",
+			"remote.manifest.interval.ms":         "200",
+			"remote.object.delete.delay.ms":       "500",
+			"log.remote.storage.compacted.enable": "true",
+		},
+	}
 	b.set["remote.store.url"] = "file://" + b.dir
 	if driver != "file" {
 		b.minio = kit.StartMinIO(t, "strandline")

@@ -23,8 +23,10 @@ var coordinatorRows = map[string]func(t *testing.T){
 			n := coordinating(t, "transaction.abort.timed.out.transaction.cleanup.interval.ms="+every)
 			p := n.initTxn(1)
 			ask[*kmsg.AddPartitionsToTxnResponse](n, &kmsg.AddPartitionsToTxnRequest{
-				TransactionalID: "x", ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch,
-				Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: n.create(1), Partitions: []int32{0}}},
+				TransactionalID: "x",
+				ProducerID:      p.ProducerID,
+				ProducerEpoch:   p.ProducerEpoch,
+				Topics:          []kmsg.AddPartitionsToTxnRequestTopic{{Topic: n.create(1), Partitions: []int32{0}}},
 			})
 			return n
 		}

@@ -65,9 +65,16 @@ func following(t *testing.T, settings ...string) (leader, follower *kit.Server) 
 	c := kit.NewCluster(t, 1, set)
 	leader, follower = c.Node(1), c.Add(map[string]string{"broker.rack": "far"})
 	c.Start()
-	req := &kmsg.CreateTopicsRequest{Version: 5, TimeoutMillis: 30_000, Topics: []kmsg.CreateTopicsRequestTopic{{
-		Topic: "t", NumPartitions: -1, ReplicationFactor: -1, ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{1, 2}}},
-	}}}
+	req := &kmsg.CreateTopicsRequest{
+		Version:       5,
+		TimeoutMillis: 30_000,
+		Topics: []kmsg.CreateTopicsRequestTopic{{
+			Topic:             "t",
+			NumPartitions:     -1,
+			ReplicationFactor: -1,
+			ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{1, 2}}},
+		}},
+	}
 	require.Zero(t, kit.Dial(t, leader.Addr).Call(req).(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode)
 	c.AwaitInSync("t")
 	c.Write("t", 0, "first")

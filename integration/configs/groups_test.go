@@ -210,8 +210,12 @@ func inProcess(t *testing.T, cfg serve.Config, set map[string]string) *running {
 	t.Helper()
 	dir := t.TempDir()
 	props := quick(map[string]string{
-		"log.dirs": filepath.Join(dir, "logs"), "metadata.log.dir": filepath.Join(dir, "metadata"), "remote.cache.dir": filepath.Join(dir, "cache"),
-		"listeners": "PLAINTEXT://127.0.0.1:0", "admin.listeners": "", "remote.store.url": "mem:",
+		"log.dirs":         filepath.Join(dir, "logs"),
+		"metadata.log.dir": filepath.Join(dir, "metadata"),
+		"remote.cache.dir": filepath.Join(dir, "cache"),
+		"listeners":        "PLAINTEXT://127.0.0.1:0",
+		"admin.listeners":  "",
+		"remote.store.url": "mem:",
 	}, set)
 	cfg.Broker = parsed(t, props)
 	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)

@@ -471,8 +471,12 @@ func producerExpiration(t *testing.T) {
 func recoveryThreads(t *testing.T) {
 	dir := t.TempDir()
 	props := map[string]string{
-		"log.dirs": filepath.Join(dir, "logs"), "metadata.log.dir": filepath.Join(dir, "metadata"), "remote.cache.dir": filepath.Join(dir, "cache"),
-		"listeners": "PLAINTEXT://127.0.0.1:0", "admin.listeners": "", "remote.store.url": "mem:",
+		"log.dirs":         filepath.Join(dir, "logs"),
+		"metadata.log.dir": filepath.Join(dir, "metadata"),
+		"remote.cache.dir": filepath.Join(dir, "cache"),
+		"listeners":        "PLAINTEXT://127.0.0.1:0",
+		"admin.listeners":  "",
+		"remote.store.url": "mem:",
 	}
 	run := func(threads string, hook func(string)) *serve.Node {
 		props["num.recovery.threads.per.data.dir"] = threads

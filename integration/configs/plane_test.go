@@ -50,9 +50,12 @@ func newPlane(t *testing.T, props map[string]string) *plane {
 	p := &plane{Node: n, t: t}
 	for id := cluster.BrokerID(1); id <= 2; id++ {
 		r := p.submit(request.RegisterBroker{
-			Broker: id, Incarnation: cluster.NewIncarnationID(), Features: image.SupportedFeatures(), PreviousEpoch: cluster.NoBrokerEpoch,
-			Listeners: []request.Listener{{Name: "PLAINTEXT", Host: "localhost", Port: 9092, Security: "PLAINTEXT"}},
-			LogDirs:   []cluster.DirectoryID{cluster.NewDirectoryID()},
+			Broker:        id,
+			Incarnation:   cluster.NewIncarnationID(),
+			Features:      image.SupportedFeatures(),
+			PreviousEpoch: cluster.NoBrokerEpoch,
+			Listeners:     []request.Listener{{Name: "PLAINTEXT", Host: "localhost", Port: 9092, Security: "PLAINTEXT"}},
+			LogDirs:       []cluster.DirectoryID{cluster.NewDirectoryID()},
 		}).(request.BrokerRegistered)
 		p.epochs[id] = r.Epoch
 		p.fenced(id, false)
@@ -88,7 +91,10 @@ func (p *plane) isFenced(id cluster.BrokerID) bool {
 func (p *plane) pair() *image.Partition {
 	p.t.Helper()
 	p.submit(request.CreateTopics{Topics: []request.NewTopic{{
-		Name: "t", Partitions: -1, Replication: -1, Assignment: [][]cluster.BrokerID{{1, 2}},
+		Name:        "t",
+		Partitions:  -1,
+		Replication: -1,
+		Assignment:  [][]cluster.BrokerID{{1, 2}},
 	}}})
 	part := p.partition()
 	require.Equal(p.t, []cluster.BrokerID{1, 2}, part.ISR)
@@ -140,8 +146,13 @@ func minInsyncReplicas(w way) {
 	part := p.partition()
 	topic, _ := p.Image().Topic("t")
 	p.submit(request.ChangeISR{
-		Partition: cluster.TopicPartition{Topic: topic.ID}, Broker: 1, BrokerEpoch: p.epochs[1],
-		LeaderEpoch: part.LeaderEpoch, PartitionEpoch: part.PartitionEpoch, ISR: []cluster.BrokerID{1, 2}, Epochs: p.epochs[1:],
+		Partition:      cluster.TopicPartition{Topic: topic.ID},
+		Broker:         1,
+		BrokerEpoch:    p.epochs[1],
+		LeaderEpoch:    part.LeaderEpoch,
+		PartitionEpoch: part.PartitionEpoch,
+		ISR:            []cluster.BrokerID{1, 2},
+		Epochs:         p.epochs[1:],
 	})
 	p.set(w, "2")
 	p.fenced(2, true)
@@ -192,8 +203,13 @@ func (c *controllerDouble) Submit(_ context.Context, req request.Request) (reque
 // lifecycleOf is the part that registers, as a node starts it.
 func lifecycleOf(t *testing.T, c *controllerDouble, b config.Broker) *lifecycle.Lifecycle {
 	l := lifecycle.Start(lifecycle.Config{
-		Submit: c, HeartbeatEvery: b.HeartbeatInterval, RequestTimeout: b.SessionTimeout / 2, RegistrationTimeout: b.RegistrationTimeout,
-		Activate: func(cluster.BrokerEpoch) {}, AppliedIndex: func() uint64 { return 1 }, OfflineDirs: func() []cluster.DirectoryID { return nil },
+		Submit:              c,
+		HeartbeatEvery:      b.HeartbeatInterval,
+		RequestTimeout:      b.SessionTimeout / 2,
+		RegistrationTimeout: b.RegistrationTimeout,
+		Activate:            func(cluster.BrokerEpoch) {},
+		AppliedIndex:        func() uint64 { return 1 },
+		OfflineDirs:         func() []cluster.DirectoryID { return nil },
 	})
 	t.Cleanup(func() { _ = l.Close() })
 	return l

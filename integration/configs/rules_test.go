@@ -246,8 +246,11 @@ func TestKeysWithoutEffect(t *testing.T) {
 		require.Equal(t, 1, count, "one warning about %s", name)
 	}
 	values := map[string]string{
-		"delete.retention.ms":   "1",
-		"max.compaction.lag.ms": "5", "min.cleanable.dirty.ratio": "0.1", "min.compaction.lag.ms": "1", "preallocate": "true",
+		"delete.retention.ms":       "1",
+		"max.compaction.lag.ms":     "5",
+		"min.cleanable.dirty.ratio": "0.1",
+		"min.compaction.lag.ms":     "1",
+		"preallocate":               "true",
 	}
 	topic := n.create(1)
 	for _, k := range config.TopicKeys() {

@@ -118,7 +118,10 @@ const (
 func (ru *running) joinShare(member, topic string) *kmsg.ShareGroupHeartbeatResponse {
 	ru.t.Helper()
 	return ask[*kmsg.ShareGroupHeartbeatResponse](ru, &kmsg.ShareGroupHeartbeatRequest{
-		Version: 1, GroupID: "g", MemberID: member, SubscribedTopicNames: []string{topic},
+		Version:              1,
+		GroupID:              "g",
+		MemberID:             member,
+		SubscribedTopicNames: []string{topic},
 	})
 }
 
@@ -164,9 +167,17 @@ func (w *worker) fetch(ack ...int8) *kmsg.ShareFetchResponse {
 		p.AcknowledgementBatches = []kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch{{AcknowledgeTypes: ack}}
 	}
 	resp, err := w.conn.Try(&kmsg.ShareFetchRequest{
-		Version: 2, GroupID: new("g"), MemberID: &w.member, ShareSessionEpoch: w.epoch, MaxWaitMillis: 100, MinBytes: 1, MaxBytes: 1 << 20,
-		MaxRecords: 500, BatchSize: 500, ShareAcquireMode: 1,
-		Topics: []kmsg.ShareFetchRequestTopic{{TopicID: w.topic, Partitions: []kmsg.ShareFetchRequestTopicPartition{p}}},
+		Version:           2,
+		GroupID:           new("g"),
+		MemberID:          &w.member,
+		ShareSessionEpoch: w.epoch,
+		MaxWaitMillis:     100,
+		MinBytes:          1,
+		MaxBytes:          1 << 20,
+		MaxRecords:        500,
+		BatchSize:         500,
+		ShareAcquireMode:  1,
+		Topics:            []kmsg.ShareFetchRequestTopic{{TopicID: w.topic, Partitions: []kmsg.ShareFetchRequestTopicPartition{p}}},
 	})
 	require.NoError(w.t, err)
 	w.epoch++

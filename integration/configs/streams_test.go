@@ -68,7 +68,14 @@ func (ru *running) joinStreams(member, topic string) *kmsg.StreamsGroupHeartbeat
 	ru.t.Helper()
 	none := []kmsg.TaskIDs{}
 	return ask[*kmsg.StreamsGroupHeartbeatResponse](ru, &kmsg.StreamsGroupHeartbeatRequest{
-		Version: 1, Group: "g", MemberID: member, ProcessID: &member, RebalanceTimeoutMillis: 10_000, ActiveTasks: none, StandbyTasks: none, WarmupTasks: none,
+		Version:                1,
+		Group:                  "g",
+		MemberID:               member,
+		ProcessID:              &member,
+		RebalanceTimeoutMillis: 10_000,
+		ActiveTasks:            none,
+		StandbyTasks:           none,
+		WarmupTasks:            none,
 		Topology: &kmsg.StreamsGroupHeartbeatRequestTopology{Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{
 			{SubtopologyID: "0", SourceTopics: []string{topic}, StateChangelogTopics: []kmsg.TopicInfo{{Topic: "g-changelog"}}},
 		}},

@@ -55,8 +55,12 @@ var tlsRows = map[string]func(*testing.T){
 		for algorithm, joins := range map[string]bool{"": true, "https": false} {
 			controller, set := kit.FreeAddr(t), ca.Stores(ca.Issue("node", "elsewhere.invalid"))
 			maps.Copy(set, map[string]string{
-				"ssl.endpoint.identification.algorithm": algorithm, "ssl.client.auth": "required", "controller.listener.names": "CONTROLLER",
-				"listener.security.protocol.map": "SSL:SSL,CONTROLLER:SSL", "controller.quorum.bootstrap.servers": controller, "listeners": "SSL://127.0.0.1:0",
+				"ssl.endpoint.identification.algorithm": algorithm,
+				"ssl.client.auth":                       "required",
+				"controller.listener.names":             "CONTROLLER",
+				"listener.security.protocol.map":        "SSL:SSL,CONTROLLER:SSL",
+				"controller.quorum.bootstrap.servers":   controller,
+				"listeners":                             "SSL://127.0.0.1:0",
 			})
 			start(t, set, map[string]string{"listeners": "SSL://127.0.0.1:0,CONTROLLER://" + controller})
 			set["node.id"], set["process.roles"] = "2", "broker"

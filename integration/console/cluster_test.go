@@ -54,7 +54,9 @@ func TestClusterPageFollowsMovesAndTheLossOfTheQuorum(t *testing.T) {
 	c.Start()
 	create := kmsg.NewPtrCreateTopicsRequest()
 	create.Topics = []kmsg.CreateTopicsRequestTopic{{
-		Topic: "crowded", NumPartitions: -1, ReplicationFactor: -1,
+		Topic:             "crowded",
+		NumPartitions:     -1,
+		ReplicationFactor: -1,
 		ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Partition: 0, Replicas: []int32{1}}, {Partition: 1, Replicas: []int32{1}}},
 		Configs:           []kmsg.CreateTopicsRequestTopicConfig{{Name: "remote.storage.enable", Value: new("false")}},
 	}}

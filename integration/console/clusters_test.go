@@ -25,10 +25,15 @@ const password = "console-secret"
 // newCluster prepares three brokers whose tier works within moments.
 func newCluster(t testing.TB, more map[string]string) *kit.Cluster {
 	set := map[string]string{
-		"remote.store.url": "file://" + t.TempDir(), "log.remote.storage.compacted.enable": "true",
-		"log.initial.task.delay.ms": "100", "log.retention.check.interval.ms": "500", "remote.log.manager.task.interval.ms": "500",
-		"group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "3", "transaction.state.log.num.partitions": "3",
-		"schema.registry.listeners": "http://127.0.0.1:0",
+		"remote.store.url":                     "file://" + t.TempDir(),
+		"log.remote.storage.compacted.enable":  "true",
+		"log.initial.task.delay.ms":            "100",
+		"log.retention.check.interval.ms":      "500",
+		"remote.log.manager.task.interval.ms":  "500",
+		"group.initial.rebalance.delay.ms":     "0",
+		"offsets.topic.num.partitions":         "3",
+		"transaction.state.log.num.partitions": "3",
+		"schema.registry.listeners":            "http://127.0.0.1:0",
 	}
 	maps.Copy(set, more)
 	c := kit.NewCluster(t, 3, set)
@@ -54,10 +59,15 @@ var secured = kit.Shared(func(t testing.TB) *kit.Cluster {
 		users += fmt.Sprintf(` user_%s="%s"`, user, password)
 	}
 	c := newCluster(t, map[string]string{
-		"listener.security.protocol.map": "CLIENT:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT", "inter.broker.listener.name": "CLIENT",
-		"sasl.enabled.mechanisms": "PLAIN", "sasl.mechanism.inter.broker.protocol": "PLAIN", "sasl.mechanism.controller.protocol": "PLAIN",
-		"listener.name.client.plain.sasl.jaas.config": users + ";", "listener.name.controller.plain.sasl.jaas.config": users + ";",
-		"authorizer.class.name": config.StandardAuthorizer, "super.users": "User:admin",
+		"listener.security.protocol.map":                  "CLIENT:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT",
+		"inter.broker.listener.name":                      "CLIENT",
+		"sasl.enabled.mechanisms":                         "PLAIN",
+		"sasl.mechanism.inter.broker.protocol":            "PLAIN",
+		"sasl.mechanism.controller.protocol":              "PLAIN",
+		"listener.name.client.plain.sasl.jaas.config":     users + ";",
+		"listener.name.controller.plain.sasl.jaas.config": users + ";",
+		"authorizer.class.name":                           config.StandardAuthorizer,
+		"super.users":                                     "User:admin",
 	})
 	c.Login = []kgo.Opt{kgo.SASL(saslplain.Auth{User: "admin", Pass: password}.AsMechanism())}
 	file := filepath.Join(t.TempDir(), "admin.properties")

@@ -324,7 +324,9 @@ func TestShareGroupPage(t *testing.T) {
 func TestATableIsShownToThoseWhoMayDescribeItsTopic(t *testing.T) {
 	t.Parallel()
 	s := kit.New(t, t.TempDir(), map[string]string{
-		"schema.registry.listeners": "http://" + kit.FreeAddr(t), "authorizer.class.name": config.StandardAuthorizer, "allow.everyone.if.no.acl.found": "true",
+		"schema.registry.listeners":      "http://" + kit.FreeAddr(t),
+		"authorizer.class.name":          config.StandardAuthorizer,
+		"allow.everyone.if.no.acl.found": "true",
 	})
 	s.MustStart()
 	command := func(input, line string) {

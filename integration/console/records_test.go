@@ -59,8 +59,11 @@ func TestRecordsAreBrowsedOverBothTiers(t *testing.T) {
 	var records []*kgo.Record
 	for i := range 120 {
 		records = append(records, &kgo.Record{
-			Partition: int32(i % 3), Timestamp: began.Add(time.Duration(i) * time.Second), Key: fmt.Append(nil, "order-", i),
-			Value: fmt.Appendf(nil, `{"id":%d,"total":19.90,"items":[{"sku":"tea","count":2}]}`, i), Headers: []kgo.RecordHeader{{Key: "trace", Value: fmt.Append(nil, "t", i)}},
+			Partition: int32(i % 3),
+			Timestamp: began.Add(time.Duration(i) * time.Second),
+			Key:       fmt.Append(nil, "order-", i),
+			Value:     fmt.Appendf(nil, `{"id":%d,"total":19.90,"items":[{"sku":"tea","count":2}]}`, i),
+			Headers:   []kgo.RecordHeader{{Key: "trace", Value: fmt.Append(nil, "t", i)}},
 		})
 	}
 	writeRecords(t, c, topic, records[:90]...)

@@ -152,7 +152,9 @@ func TestAnotherRegistry(t *testing.T) {
 	}))
 	defer registry.Close()
 	s := kit.New(t, t.TempDir(), map[string]string{
-		"console.schema.registry.url": registry.URL, "authorizer.class.name": config.StandardAuthorizer, "allow.everyone.if.no.acl.found": "true",
+		"console.schema.registry.url":    registry.URL,
+		"authorizer.class.name":          config.StandardAuthorizer,
+		"allow.everyone.if.no.acl.found": "true",
 	})
 	s.MustStart()
 	var lines string
@@ -180,9 +182,13 @@ func TestADeadLetterIsWrittenAgain(t *testing.T) {
 	c, dead, jobs := plain(t), unique(t, "dlq"), unique(t, "jobs")
 	c.CreateTopic(dead, 1, 3)
 	c.CreateTopic(jobs, 1, 3)
-	letter := &kgo.Record{Key: []byte{}, Value: []byte("\xff\r\n\x00" + strings.Repeat("long ", 2000)), Headers: []kgo.RecordHeader{
-		{Key: "__dlq.errors.topic", Value: []byte(jobs)}, {Key: "null"}, {Key: "twice", Value: []byte{}}, {Key: "twice", Value: []byte("\xfe=")},
-	}}
+	letter := &kgo.Record{
+		Key:   []byte{},
+		Value: []byte("\xff\r\n\x00" + strings.Repeat("long ", 2000)),
+		Headers: []kgo.RecordHeader{
+			{Key: "__dlq.errors.topic", Value: []byte(jobs)}, {Key: "null"}, {Key: "twice", Value: []byte{}}, {Key: "twice", Value: []byte("\xfe=")},
+		},
+	}
 	writeRecords(t, c, dead, letter)
 	b := browse(t, c.Node(3))
 	b.Open("/console/record?partition=0&offset=0&topic=" + dead)

@@ -48,12 +48,17 @@ func BenchmarkDrain(b *testing.B) {
 	})
 	b.Run("Tiered", func(b *testing.B) {
 		d := startDrained(b, map[string]string{
-			"remote.store.url": "file://" + b.TempDir(), "remote.log.manager.task.interval.ms": "200",
-			"log.retention.check.interval.ms": "200", "log.initial.task.delay.ms": "0", "log.segment.delete.delay.ms": "0",
+			"remote.store.url":                    "file://" + b.TempDir(),
+			"remote.log.manager.task.interval.ms": "200",
+			"log.retention.check.interval.ms":     "200",
+			"log.initial.task.delay.ms":           "0",
+			"log.segment.delete.delay.ms":         "0",
 		})
 		percent := size / drainPartitions / 100
 		d.fill(size, map[string]*string{
-			"remote.storage.enable": new("true"), "internal.segment.bytes": new(fmt.Sprint(percent)), "local.retention.bytes": new(fmt.Sprint(percent * 9 / 2)),
+			"remote.storage.enable":  new("true"),
+			"internal.segment.bytes": new(fmt.Sprint(percent)),
+			"local.retention.bytes":  new(fmt.Sprint(percent * 9 / 2)),
 		})
 		held := float64(size) * 3 / 4
 		kit.Eventually(b, kit.ClusterTimeout, "the tier has the records", func() bool { return d.localBytes() < 0.06*held })

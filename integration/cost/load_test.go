@@ -90,7 +90,9 @@ type bench struct {
 func newBench(t testing.TB) *bench {
 	// No pass of a timer falls into a measurement.
 	srv := kit.Start(t, map[string]string{
-		"log.retention.check.interval.ms": "3600000", "remote.log.manager.task.interval.ms": "3600000", "log.flush.offset.checkpoint.interval.ms": "3600000",
+		"log.retention.check.interval.ms":               "3600000",
+		"remote.log.manager.task.interval.ms":           "3600000",
+		"log.flush.offset.checkpoint.interval.ms":       "3600000",
 		"log.flush.start.offset.checkpoint.interval.ms": "3600000",
 	})
 	return &bench{t: t, srv: srv, conn: kit.Dial(t, srv.Addr)}

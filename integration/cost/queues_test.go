@@ -103,8 +103,15 @@ func (q *workQueue) consume(b *testing.B, conn *kit.Raw, member string) {
 	const accept = 1
 	defer conn.Close()
 	req := &kmsg.ShareFetchRequest{
-		Version: 1, GroupID: &q.group, MemberID: &member, MaxWaitMillis: 500, MinBytes: 1, MaxBytes: 50 << 20, MaxRecords: 500, BatchSize: 500,
-		Topics: []kmsg.ShareFetchRequestTopic{{TopicID: q.topic, Partitions: []kmsg.ShareFetchRequestTopicPartition{{}}}},
+		Version:       1,
+		GroupID:       &q.group,
+		MemberID:      &member,
+		MaxWaitMillis: 500,
+		MinBytes:      1,
+		MaxBytes:      50 << 20,
+		MaxRecords:    500,
+		BatchSize:     500,
+		Topics:        []kmsg.ShareFetchRequestTopic{{TopicID: q.topic, Partitions: []kmsg.ShareFetchRequestTopicPartition{{}}}},
 	}
 	acks := &req.Topics[0].Partitions[0].AcknowledgementBatches
 	for deadline, more := time.Now().Add(time.Minute), true; more; req.ShareSessionEpoch++ {

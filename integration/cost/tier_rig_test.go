@@ -123,7 +123,11 @@ func (r *rig) upload(size, segment int) usage {
 	const off = "remote.log.copy.disable"
 	r.store.DiscardAbove(smallSegment / 2)
 	r.create(coldTopic, 1, map[string]string{
-		"remote.storage.enable": "true", "segment.bytes": strconv.Itoa(segment), off: "true", "local.retention.bytes": "-2", "local.retention.ms": "-2",
+		"remote.storage.enable": "true",
+		"segment.bytes":         strconv.Itoa(segment),
+		off:                     "true",
+		"local.retention.bytes": "-2",
+		"local.retention.ms":    "-2",
 	})
 	sealed := r.fill(0, size, segment)
 	r.restart()

@@ -171,14 +171,21 @@ func TestDamagedFilesAreMadeAgain(t *testing.T) {
 	r := rand.New(rand.NewPCG(kit.Seed(t), 8))
 	k := &kept{t: t, r: r, addr: kit.FreeAddr(t), values: map[string]string{}, offsets: map[offsetKey]int64{}}
 	s := kit.New(t, t.TempDir(), map[string]string{
-		"listeners": "PLAINTEXT://" + k.addr, "remote.log.storage.system.enable": "false",
-		"offsets.topic.num.partitions": "2", "offsets.topic.segment.bytes": "10000",
-		"log.cleaner.backoff.ms": "20", "log.cleaner.min.cleanable.ratio": "0.01", "log.cleaner.delete.retention.ms": "100", "log.segment.delete.delay.ms": "0",
+		"listeners":                        "PLAINTEXT://" + k.addr,
+		"remote.log.storage.system.enable": "false",
+		"offsets.topic.num.partitions":     "2",
+		"offsets.topic.segment.bytes":      "10000",
+		"log.cleaner.backoff.ms":           "20",
+		"log.cleaner.min.cleanable.ratio":  "0.01",
+		"log.cleaner.delete.retention.ms":  "100",
+		"log.segment.delete.delay.ms":      "0",
 	})
 	s.MustStart()
 	cl := groupClient(t, k.addr)
 	_, err := kadm.NewClient(cl).CreateTopic(t.Context(), 4, 1, map[string]*string{
-		"cleanup.policy": kadm.StringPtr("compact"), "internal.segment.bytes": kadm.StringPtr("5000"), "delete.retention.ms": kadm.StringPtr("100"),
+		"cleanup.policy":         kadm.StringPtr("compact"),
+		"internal.segment.bytes": kadm.StringPtr("5000"),
+		"delete.retention.ms":    kadm.StringPtr("100"),
 	}, keptTopic)
 	cl.Close()
 	require.NoError(t, err)

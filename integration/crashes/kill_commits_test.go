@@ -233,10 +233,15 @@ func TestCommitsSurviveKills(t *testing.T) {
 	r := rand.New(rand.NewPCG(kit.Seed(t), 5))
 	addr := kit.FreeAddr(t)
 	s := kit.New(t, t.TempDir(), map[string]string{
-		"listeners": "PLAINTEXT://" + addr, "remote.log.storage.system.enable": "false",
-		"offsets.topic.num.partitions": "5", "offsets.topic.segment.bytes": "30000",
-		"log.cleaner.backoff.ms": "50", "log.cleaner.min.cleanable.ratio": "0.01", "log.cleaner.delete.retention.ms": "100",
-		"log.initial.task.delay.ms": "100", "log.segment.delete.delay.ms": "100",
+		"listeners":                        "PLAINTEXT://" + addr,
+		"remote.log.storage.system.enable": "false",
+		"offsets.topic.num.partitions":     "5",
+		"offsets.topic.segment.bytes":      "30000",
+		"log.cleaner.backoff.ms":           "50",
+		"log.cleaner.min.cleanable.ratio":  "0.01",
+		"log.cleaner.delete.retention.ms":  "100",
+		"log.initial.task.delay.ms":        "100",
+		"log.segment.delete.delay.ms":      "100",
 	})
 	s.MustStart()
 	const topic, partitions = "read", 4

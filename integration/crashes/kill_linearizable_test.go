@@ -248,9 +248,14 @@ func TestOffsetsAreLinearizable(t *testing.T) {
 	r := rand.New(rand.NewPCG(kit.Seed(t), 13))
 	addr := kit.FreeAddr(t)
 	s := kit.New(t, t.TempDir(), map[string]string{
-		"listeners": "PLAINTEXT://" + addr, "offsets.topic.num.partitions": "2", "offsets.topic.segment.bytes": "30000",
-		"log.cleaner.backoff.ms": "50", "log.cleaner.min.cleanable.ratio": "0.01", "log.cleaner.delete.retention.ms": "100",
-		"log.initial.task.delay.ms": "100", "log.segment.delete.delay.ms": "100",
+		"listeners":                       "PLAINTEXT://" + addr,
+		"offsets.topic.num.partitions":    "2",
+		"offsets.topic.segment.bytes":     "30000",
+		"log.cleaner.backoff.ms":          "50",
+		"log.cleaner.min.cleanable.ratio": "0.01",
+		"log.cleaner.delete.retention.ms": "100",
+		"log.initial.task.delay.ms":       "100",
+		"log.segment.delete.delay.ms":     "100",
 	})
 	s.MustStart()
 	topic := fillTopic(t, addr, "read", 2, 1)

@@ -261,11 +261,19 @@ func TestCrowdThroughKillsAndPauses(t *testing.T) {
 	r := rand.New(rand.NewPCG(kit.Seed(t), 6))
 	addr := kit.FreeAddr(t)
 	s := kit.New(t, t.TempDir(), map[string]string{
-		"listeners": "PLAINTEXT://" + addr, "remote.log.storage.system.enable": "false", "offsets.topic.num.partitions": "3",
-		"log.cleaner.backoff.ms": "20", "log.cleaner.min.cleanable.ratio": "0.01", "log.cleaner.delete.retention.ms": "100", "log.segment.delete.delay.ms": "0",
-		"group.min.session.timeout.ms": "500", "group.initial.rebalance.delay.ms": "0",
-		"group.consumer.min.session.timeout.ms": "1000", "group.consumer.session.timeout.ms": "2000",
-		"group.consumer.min.heartbeat.interval.ms": "100", "group.consumer.heartbeat.interval.ms": "200",
+		"listeners":                                "PLAINTEXT://" + addr,
+		"remote.log.storage.system.enable":         "false",
+		"offsets.topic.num.partitions":             "3",
+		"log.cleaner.backoff.ms":                   "20",
+		"log.cleaner.min.cleanable.ratio":          "0.01",
+		"log.cleaner.delete.retention.ms":          "100",
+		"log.segment.delete.delay.ms":              "0",
+		"group.min.session.timeout.ms":             "500",
+		"group.initial.rebalance.delay.ms":         "0",
+		"group.consumer.min.session.timeout.ms":    "1000",
+		"group.consumer.session.timeout.ms":        "2000",
+		"group.consumer.min.heartbeat.interval.ms": "100",
+		"group.consumer.heartbeat.interval.ms":     "200",
 	})
 	s.MustStart()
 	fillTopic(t, addr, crowdTopic, crowdPartitions, 0)

@@ -250,14 +250,27 @@ func checkGroups(t *testing.T, i int, addr string, topic topicRef, was groupProm
 func groupsConfig(t *testing.T, fs disk.FS) serve.Config {
 	t.Helper()
 	b, _, err := config.ParseBroker(map[string]string{
-		"log.dirs": "/d/logs", "metadata.log.dir": "/d/metadata", "remote.cache.dir": "/d/cache", "remote.store.url": "file:///d/tier",
-		"listeners": "PLAINTEXT://127.0.0.1:0", "admin.listeners": "http://127.0.0.1:0",
-		"log.retention.check.interval.ms": "100", "log.initial.task.delay.ms": "100", "log.segment.delete.delay.ms": "100",
-		"offsets.topic.num.partitions": "3", "offsets.topic.segment.bytes": "20000",
-		"log.cleaner.backoff.ms": "50", "log.cleaner.min.cleanable.ratio": "0.01", "log.cleaner.delete.retention.ms": "100",
-		"log.cleaner.dedupe.buffer.size": "1048576", "group.min.session.timeout.ms": "500", "group.initial.rebalance.delay.ms": "0",
-		"group.consumer.min.session.timeout.ms": "1000", "group.consumer.session.timeout.ms": "1000",
-		"group.consumer.min.heartbeat.interval.ms": "100", "group.consumer.heartbeat.interval.ms": "100",
+		"log.dirs":                                 "/d/logs",
+		"metadata.log.dir":                         "/d/metadata",
+		"remote.cache.dir":                         "/d/cache",
+		"remote.store.url":                         "file:///d/tier",
+		"listeners":                                "PLAINTEXT://127.0.0.1:0",
+		"admin.listeners":                          "http://127.0.0.1:0",
+		"log.retention.check.interval.ms":          "100",
+		"log.initial.task.delay.ms":                "100",
+		"log.segment.delete.delay.ms":              "100",
+		"offsets.topic.num.partitions":             "3",
+		"offsets.topic.segment.bytes":              "20000",
+		"log.cleaner.backoff.ms":                   "50",
+		"log.cleaner.min.cleanable.ratio":          "0.01",
+		"log.cleaner.delete.retention.ms":          "100",
+		"log.cleaner.dedupe.buffer.size":           "1048576",
+		"group.min.session.timeout.ms":             "500",
+		"group.initial.rebalance.delay.ms":         "0",
+		"group.consumer.min.session.timeout.ms":    "1000",
+		"group.consumer.session.timeout.ms":        "1000",
+		"group.consumer.min.heartbeat.interval.ms": "100",
+		"group.consumer.heartbeat.interval.ms":     "100",
 	})
 	require.NoError(t, err)
 	return serve.Config{Broker: b, FS: fs, Version: "test", Commit: "test"}
@@ -324,7 +337,10 @@ func groupsRun(t *testing.T, r *rand.Rand, clones int, total map[string]int) {
 		checkGroupsMoment(t, i, m.disk, topic, m.was)
 	}
 	for what, n := range map[string]int{
-		"offsets": len(final.offsets), "deleted groups": len(final.gone), "deleted offsets": len(final.dropped), "groups that had members": len(final.members),
+		"offsets":                 len(final.offsets),
+		"deleted groups":          len(final.gone),
+		"deleted offsets":         len(final.dropped),
+		"groups that had members": len(final.members),
 	} {
 		total[what] += n
 	}

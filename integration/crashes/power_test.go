@@ -28,11 +28,19 @@ import (
 func powerConfig(t *testing.T, fs disk.FS) serve.Config {
 	t.Helper()
 	b, _, err := config.ParseBroker(map[string]string{
-		"log.dirs": "/d/logs", "metadata.log.dir": "/d/metadata", "remote.cache.dir": "/d/cache", "remote.store.url": "file:///d/tier",
-		"listeners": "PLAINTEXT://127.0.0.1:0", "admin.listeners": "http://127.0.0.1:0",
-		"log.retention.check.interval.ms": "100", "log.initial.task.delay.ms": "100", "log.segment.delete.delay.ms": "100",
-		"remote.log.manager.task.interval.ms": "100", "remote.manifest.interval.ms": "100", "remote.object.delete.delay.ms": "200",
-		"remote.cache.size.bytes": "4194304",
+		"log.dirs":                            "/d/logs",
+		"metadata.log.dir":                    "/d/metadata",
+		"remote.cache.dir":                    "/d/cache",
+		"remote.store.url":                    "file:///d/tier",
+		"listeners":                           "PLAINTEXT://127.0.0.1:0",
+		"admin.listeners":                     "http://127.0.0.1:0",
+		"log.retention.check.interval.ms":     "100",
+		"log.initial.task.delay.ms":           "100",
+		"log.segment.delete.delay.ms":         "100",
+		"remote.log.manager.task.interval.ms": "100",
+		"remote.manifest.interval.ms":         "100",
+		"remote.object.delete.delay.ms":       "200",
+		"remote.cache.size.bytes":             "4194304",
 	})
 	require.NoError(t, err)
 	return serve.Config{Broker: b, FS: fs, Version: "test", Commit: "test"}
@@ -152,7 +160,9 @@ func createFlushed(t *testing.T, addr string, p *promises) {
 	defer cl.Close()
 	one, small, local := "1", "20000", "40000"
 	_, err = kadm.NewClient(cl).CreateTopic(t.Context(), 1, 1, map[string]*string{
-		"flush.messages": &one, "internal.segment.bytes": &small, "local.retention.bytes": &local,
+		"flush.messages":         &one,
+		"internal.segment.bytes": &small,
+		"local.retention.bytes":  &local,
 	}, "flushed")
 	require.NoError(t, err)
 	p.change(func(p *promise) { p.topics["flushed"] = true })

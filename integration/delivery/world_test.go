@@ -59,10 +59,16 @@ func run(t *testing.T, nodes int32, set map[string]string, test func(w *world)) 
 		if testing.Verbose() {
 			log = os.Stderr
 		}
-		w := &world{T: t, Cluster: sim.Plain{Seed: 1, Nodes: nodes, Store: mem.New(), Log: log, Configure: func(host string, settings map[string]string) {
-			settings["broker.rack"] = kit.Zone(int32(host[len("node")] - '0'))
-			maps.Copy(settings, set)
-		}}.Start()}
+		w := &world{T: t, Cluster: sim.Plain{
+			Seed:  1,
+			Nodes: nodes,
+			Store: mem.New(),
+			Log:   log,
+			Configure: func(host string, settings map[string]string) {
+				settings["broker.rack"] = kit.Zone(int32(host[len("node")] - '0'))
+				maps.Copy(settings, set)
+			},
+		}.Start()}
 		t.Cleanup(w.Close)
 		require.NoError(t, w.AwaitReady(waitTimeout))
 		for node := range nodes {
@@ -109,7 +115,10 @@ func (w *world) setGroup(settings ...string) { w.set(32, groupID, settings...) }
 func (w *world) create(name string, replicas []int32, settings ...string) {
 	w.Helper()
 	topic := kmsg.CreateTopicsRequestTopic{
-		Topic: name, NumPartitions: -1, ReplicationFactor: -1, ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: replicas}},
+		Topic:             name,
+		NumPartitions:     -1,
+		ReplicationFactor: -1,
+		ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: replicas}},
 	}
 	for _, s := range settings {
 		key, value, _ := strings.Cut(s, "=")
@@ -194,9 +203,17 @@ func ack(first, last int64, types ...int8) acks {
 func (m *member) request(records int32, batches ...acks) *kmsg.ShareFetchRequest {
 	m.epoch++
 	return &kmsg.ShareFetchRequest{
-		Version: 2, GroupID: new(groupID), MemberID: &m.id, ShareSessionEpoch: m.epoch - 1, MaxWaitMillis: m.wait, MinBytes: 1, MaxBytes: 1 << 20,
-		MaxRecords: records, BatchSize: records, ShareAcquireMode: 1,
-		Topics: []kmsg.ShareFetchRequestTopic{{TopicID: m.w.jobs, Partitions: []kmsg.ShareFetchRequestTopicPartition{{Partition: m.partition, AcknowledgementBatches: batches}}}},
+		Version:           2,
+		GroupID:           new(groupID),
+		MemberID:          &m.id,
+		ShareSessionEpoch: m.epoch - 1,
+		MaxWaitMillis:     m.wait,
+		MinBytes:          1,
+		MaxBytes:          1 << 20,
+		MaxRecords:        records,
+		BatchSize:         records,
+		ShareAcquireMode:  1,
+		Topics:            []kmsg.ShareFetchRequestTopic{{TopicID: m.w.jobs, Partitions: []kmsg.ShareFetchRequestTopicPartition{{Partition: m.partition, AcknowledgementBatches: batches}}}},
 	}
 }
 

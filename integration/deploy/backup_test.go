@@ -35,7 +35,12 @@ func TestRecipesMakeABackup(t *testing.T) {
 	store := regexp.MustCompile(`remote\.store\.url=|REMOTE_STORE_URL=`)
 	compacted := regexp.MustCompile(`(` + tierCompacted + `|` + tierCompactedVariable + `)=true`)
 	for name, want := range map[string]int{
-		"README.md": 0, "docs/cluster.md": 2, "docs/security.md": 1, "docs/object-stores.md": 2, "docs/deploy.md": 1, "docs/kubernetes.md": 1,
+		"README.md":                            0,
+		"docs/cluster.md":                      2,
+		"docs/security.md":                     1,
+		"docs/object-stores.md":                2,
+		"docs/deploy.md":                       1,
+		"docs/kubernetes.md":                   1,
 		"terraform/packages/server.properties": 1,
 	} {
 		recipes := 0
@@ -125,7 +130,10 @@ func TestComposeTiersCompactedTopicsByItsRecipe(t *testing.T) {
 func TestOwnMachinesTierCompactedTopicsByTheirRecipe(t *testing.T) {
 	t.Parallel()
 	r := tfRender(t, "examples/own-machines", map[string]any{
-		"hosts": []string{"a"}, "endpoint": "http://minio:9000", "binary_url": "file:///strandline", "binary_sha256": strings.Repeat("0", 64),
+		"hosts":         []string{"a"},
+		"endpoint":      "http://minio:9000",
+		"binary_url":    "file:///strandline",
+		"binary_sha256": strings.Repeat("0", 64),
 	})
 	require.NotContains(t, tfOutput[map[string]string](r, "install_scripts")["1"], "remote.storage")
 	require.NotContains(t, tfOutput[map[string]string](r, "install_scripts")["1"], recoveryWindow)

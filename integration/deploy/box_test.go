@@ -118,7 +118,10 @@ func (b *box) command(line ...string) *exec.Cmd {
 	cmd := exec.Command(line[0], line[1:]...)
 	cmd.Env, cmd.Dir = b.Env, cmp.Or(b.WorkDir, "/")
 	cmd.SysProcAttr = &syscall.SysProcAttr{
-		Chroot: b.Root, Credential: &b.User, Cloneflags: syscall.CLONE_NEWPID, Pdeathsig: syscall.SIGKILL,
+		Chroot:     b.Root,
+		Credential: &b.User,
+		Cloneflags: syscall.CLONE_NEWPID,
+		Pdeathsig:  syscall.SIGKILL,
 	}
 	return cmd
 }

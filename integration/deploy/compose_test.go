@@ -82,8 +82,11 @@ func composeUp(t *testing.T, secure bool) {
 
 	s := file.Services["minio"]
 	store := create("minio", imageConfig{
-		WorkDir: t.TempDir(), Volume: s.WorkingDir, Entrypoint: s.Entrypoint, Health: s.Healthcheck.Test[1:],
-		Env: []string{"HOME=" + t.TempDir(), "PATH=" + filepath.Dir(minio) + ":" + os.Getenv("PATH")},
+		WorkDir:    t.TempDir(),
+		Volume:     s.WorkingDir,
+		Entrypoint: s.Entrypoint,
+		Health:     s.Healthcheck.Test[1:],
+		Env:        []string{"HOME=" + t.TempDir(), "PATH=" + filepath.Dir(minio) + ":" + os.Getenv("PATH")},
 	})
 	store.awaitHealth(store.serve())
 	delete(file.Services, "minio")

@@ -113,8 +113,14 @@ func startKubernetes(t *testing.T) (*kubelet, *box) {
 	client := network.add(image)
 	client.Env = append(client.Env, "STRANDLINE_BOOTSTRAP=strandline-0.strandline:9092,strandline-1.strandline:9092,strandline-2.strandline:9092")
 	k := &kubelet{
-		kubeAPI: startKubeAPI(t, client.site.Outside), network: network, image: image, nodes: 3,
-		pods: map[string]*kubeRun{}, claims: map[string]string{}, nodePorts: map[int]bool{}, beforeStop: func() {},
+		kubeAPI:    startKubeAPI(t, client.site.Outside),
+		network:    network,
+		image:      image,
+		nodes:      3,
+		pods:       map[string]*kubeRun{},
+		claims:     map[string]string{},
+		nodePorts:  map[int]bool{},
+		beforeStop: func() {},
 	}
 	// The API server asks for /containerLogs/NAMESPACE/POD/CONTAINER.
 	logs := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -285,8 +291,14 @@ func (k *kubelet) environment(pod kubePod, container kubeContainer) map[string]s
 	// The manifest switches service links off, but a user's own may not.
 	for _, service := range []string{"STRANDLINE", "STRANDLINE_BOOTSTRAP", "STRANDLINE_0", "STRANDLINE_ADMIN"} {
 		for suffix, value := range map[string]string{
-			"SERVICE_HOST": "127.0.0.1", "SERVICE_PORT": "9092", "SERVICE_PORT_KAFKA": "9092", "PORT": "tcp://127.0.0.1:9092",
-			"PORT_9092_TCP": "tcp://127.0.0.1:9092", "PORT_9092_TCP_PROTO": "tcp", "PORT_9092_TCP_PORT": "9092", "PORT_9092_TCP_ADDR": "127.0.0.1",
+			"SERVICE_HOST":        "127.0.0.1",
+			"SERVICE_PORT":        "9092",
+			"SERVICE_PORT_KAFKA":  "9092",
+			"PORT":                "tcp://127.0.0.1:9092",
+			"PORT_9092_TCP":       "tcp://127.0.0.1:9092",
+			"PORT_9092_TCP_PROTO": "tcp",
+			"PORT_9092_TCP_PORT":  "9092",
+			"PORT_9092_TCP_ADDR":  "127.0.0.1",
 		} {
 			env[service+"_"+suffix] = value
 		}

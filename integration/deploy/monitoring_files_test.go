@@ -137,8 +137,13 @@ func (q dashQuery) unknownNames(labelsOf map[string][]string) (unknown []string)
 func TestMonitoringUsesMetricsThatExist(t *testing.T) {
 	t.Parallel()
 	labelsOf := map[string][]string{
-		"up": nil, "ALERTS": {"alertname"}, "process_cpu_seconds_total": nil, "process_resident_memory_bytes": nil,
-		"process_open_fds": nil, "process_max_fds": nil, "process_start_time_seconds": nil,
+		"up":                            nil,
+		"ALERTS":                        {"alertname"},
+		"process_cpu_seconds_total":     nil,
+		"process_resident_memory_bytes": nil,
+		"process_open_fds":              nil,
+		"process_max_fds":               nil,
+		"process_start_time_seconds":    nil,
 	}
 	reference, err := os.ReadFile(repoPath(t, "docs/metrics.md")) // generated from the code
 	require.NoError(t, err)

@@ -122,8 +122,11 @@ func (w *watched) everyQueryHasData(ofMirrors bool) {
 func TestDashboardsShowAWorkingCluster(t *testing.T) {
 	t.Parallel()
 	c := startBilled(t, map[string]string{
-		"offsets.topic.num.partitions": "3", "group.initial.rebalance.delay.ms": "0",
-		"remote.price.storage.per.gib.month": "1024", "remote.price.put.per.1000": "0.5", "remote.store.part.size.bytes": "5242880",
+		"offsets.topic.num.partitions":        "3",
+		"group.initial.rebalance.delay.ms":    "0",
+		"remote.price.storage.per.gib.month":  "1024",
+		"remote.price.put.per.1000":           "0.5",
+		"remote.store.part.size.bytes":        "5242880",
 		"remote.log.manager.task.interval.ms": "200",
 	})
 	// No broker hosts all of "single", so a coordinator has to ask for two of its ends.
@@ -158,15 +161,31 @@ func TestDashboardsShowAWorkingCluster(t *testing.T) {
 	w.alerts()
 	remote := c.status("orders").Partitions[0].RemoteBytes
 	for query, want := range map[string][]float64{
-		"overview/Brokers serving/A": {3}, "overview/Nodes down/A": {0}, "overview/Object store/A": {1},
-		"overview/In the tier/A": {remote}, "overview/Topics/D": {0, 0, remote}, "overview/Largest group lag/A": {151},
-		"topic/Partitions/A": {3}, "topic/Not in sync/A": {0}, "topic/Leaders/A": {0, 20, 130}, "topic/Lag by group/A": {100},
-		"topic/In the tier/A": {remote}, "topic/Storage cost a month/A": {remote / (1 << 20)},
-		"tier/Awaiting upload/A": {0}, "tier/The month's bill/A": {0, 0, 0.0004, 0.005, 0.5, 1024},
-		"groups/Partitions furthest behind/A": {0, 0, 0, 5, 7, 17, 27, 100}, "groups/Groups/B": {0, 5, 151}, "groups/Dead letters waiting/A": {0},
-		"groups/Groups with members/A": {1}, "groups/Groups without members/A": {2}, "groups/Lag figures/A": {0},
-		"cluster/Controller/A": {float64(c.Controller())}, "cluster/Nodes/A": {1, 2, 3}, "cluster/Nodes/E": {8, 8, 8},
-		"tier/What compaction does/A": {1}, "tier/Overdue erasure/A": {0, 0, 0},
+		"overview/Brokers serving/A":          {3},
+		"overview/Nodes down/A":               {0},
+		"overview/Object store/A":             {1},
+		"overview/In the tier/A":              {remote},
+		"overview/Topics/D":                   {0, 0, remote},
+		"overview/Largest group lag/A":        {151},
+		"topic/Partitions/A":                  {3},
+		"topic/Not in sync/A":                 {0},
+		"topic/Leaders/A":                     {0, 20, 130},
+		"topic/Lag by group/A":                {100},
+		"topic/In the tier/A":                 {remote},
+		"topic/Storage cost a month/A":        {remote / (1 << 20)},
+		"tier/Awaiting upload/A":              {0},
+		"tier/The month's bill/A":             {0, 0, 0.0004, 0.005, 0.5, 1024},
+		"groups/Partitions furthest behind/A": {0, 0, 0, 5, 7, 17, 27, 100},
+		"groups/Groups/B":                     {0, 5, 151},
+		"groups/Dead letters waiting/A":       {0},
+		"groups/Groups with members/A":        {1},
+		"groups/Groups without members/A":     {2},
+		"groups/Lag figures/A":                {0},
+		"cluster/Controller/A":                {float64(c.Controller())},
+		"cluster/Nodes/A":                     {1, 2, 3},
+		"cluster/Nodes/E":                     {8, 8, 8},
+		"tier/What compaction does/A":         {1},
+		"tier/Overdue erasure/A":              {0, 0, 0},
 	} {
 		w.shows(query, want...)
 	}
@@ -195,8 +214,15 @@ func TestDashboardsShowAWorkingCluster(t *testing.T) {
 	c.Node(from).Kill()
 	w.alerts("NodeDown", "BrokerFenced", "PartitionsOffline", "PartitionsUnderReplicated")
 	for query, want := range map[string]float64{
-		"overview/Brokers serving/A": 2, "overview/Nodes down/A": 1, "zones/Brokers that do not count/A": 1, "overview/Offline partitions/A": 1, "overview/Under-replicated/A": 7,
-		"topic/Partitions/A": 3, "topic/Not in sync/A": 2, "topic/In the tier/A": remote, "topic/Lag by group/A": 100,
+		"overview/Brokers serving/A":        2,
+		"overview/Nodes down/A":             1,
+		"zones/Brokers that do not count/A": 1,
+		"overview/Offline partitions/A":     1,
+		"overview/Under-replicated/A":       7,
+		"topic/Partitions/A":                3,
+		"topic/Not in sync/A":               2,
+		"topic/In the tier/A":               remote,
+		"topic/Lag by group/A":              100,
 	} {
 		w.shows(query, want)
 	}

@@ -37,9 +37,15 @@ const policySecret = "secret-of-the-brokers"
 var policySettings = map[string]string{
 	recoveryWindow: "0", // the AWS module would keep deleted objects for a day
 
-	"log.initial.task.delay.ms": "100", "log.retention.check.interval.ms": "200", "log.segment.delete.delay.ms": "100",
-	"remote.log.manager.task.interval.ms": "200", "remote.manifest.interval.ms": "500", "remote.object.delete.delay.ms": "100",
-	"remote.store.part.size.bytes": "5242880", "group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "3",
+	"log.initial.task.delay.ms":           "100",
+	"log.retention.check.interval.ms":     "200",
+	"log.segment.delete.delay.ms":         "100",
+	"remote.log.manager.task.interval.ms": "200",
+	"remote.manifest.interval.ms":         "500",
+	"remote.object.delete.delay.ms":       "100",
+	"remote.store.part.size.bytes":        "5242880",
+	"group.initial.rebalance.delay.ms":    "0",
+	"offsets.topic.num.partitions":        "3",
 }
 
 type policyDocument struct {
@@ -228,9 +234,13 @@ func TestPolicy(t *testing.T) {
 		})
 	}
 	deniedRequest := map[string]string{
-		"s3:GetObject": `(GET|HEAD) /logs/tier/`, "s3:PutObject": `PUT /logs/tier/`, "s3:DeleteObject": `POST .*delete|DELETE [^?]*($|.*DeleteObject)`,
-		"s3:ListBucket": `list-type`, "s3:AbortMultipartUpload": `DELETE .*uploadId`,
-		"s3:ListBucketMultipartUploads": `GET .*uploads`, "s3:GetBucketVersioning": `versioning`,
+		"s3:GetObject":                  `(GET|HEAD) /logs/tier/`,
+		"s3:PutObject":                  `PUT /logs/tier/`,
+		"s3:DeleteObject":               `POST .*delete|DELETE [^?]*($|.*DeleteObject)`,
+		"s3:ListBucket":                 `list-type`,
+		"s3:AbortMultipartUpload":       `DELETE .*uploadId`,
+		"s3:ListBucketMultipartUploads": `GET .*uploads`,
+		"s3:GetBucketVersioning":        `versioning`,
 	}
 	for _, action := range s3proto.Actions {
 		t.Run("fails without "+action.Name, func(t *testing.T) {

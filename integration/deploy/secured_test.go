@@ -36,8 +36,10 @@ func TestUserDataSecured(t *testing.T) {
 		nodes[id] = map[string]string{"host": "broker-" + id + ".strandline.internal"}
 	}
 	r := tfRender(t, "modules/machines", map[string]any{
-		"nodes": nodes, "binary": machineBinary(t, rack.outside), "security": map[string]string{"url": "s3://logs/keys"},
-		"store": map[string]string{"bucket": "logs", "endpoint": endpoint},
+		"nodes":    nodes,
+		"binary":   machineBinary(t, rack.outside),
+		"security": map[string]string{"url": "s3://logs/keys"},
+		"store":    map[string]string{"bucket": "logs", "endpoint": endpoint},
 	})
 	user, downloading := policyUser(t, store, tfOutput[string](r, "store_policy")), tfOutput[map[string]string](r, "install_scripts")["1"]
 	r.vars["security"] = map[string]string{}

@@ -43,7 +43,10 @@ func tfOpen(t *testing.T, module string) *tfRoot {
 	config := filepath.Join(home, "cli.tfrc")
 	tfWrite(t, config, "")
 	return &tfRoot{
-		t: t, program: deployTool(t, cmp.Or(os.Getenv("TEST_TERRAFORM"), "tofu")), dir: filepath.Join(home, "terraform", module), vars: map[string]any{},
+		t:       t,
+		program: deployTool(t, cmp.Or(os.Getenv("TEST_TERRAFORM"), "tofu")),
+		dir:     filepath.Join(home, "terraform", module),
+		vars:    map[string]any{},
 		env: []string{
 			"PATH=" + os.Getenv("PATH"), "HOME=" + home, "TF_CLI_CONFIG_FILE=" + config, "TF_CLI_ARGS=-no-color", "TF_INPUT=0",
 			"CHECKPOINT_DISABLE=1", "TFLINT_DISABLE_VERSION_CHECK=1", "AWS_EC2_METADATA_DISABLED=true",

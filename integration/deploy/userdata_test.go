@@ -69,8 +69,10 @@ func TestUserDataFormsACluster(t *testing.T) {
 		nodes[id] = map[string]string{"host": "broker-" + id + ".strandline.internal", "rack": "zone-" + id, "data_device": machineDevice}
 	}
 	r := tfRender(t, "modules/machines", map[string]any{
-		"nodes": nodes, "binary": machineBinary(t, rack.outside), "settings": policySettings,
-		"store": map[string]string{"bucket": "logs", "prefix": "tier", "endpoint": job.endpoint},
+		"nodes":    nodes,
+		"binary":   machineBinary(t, rack.outside),
+		"settings": policySettings,
+		"store":    map[string]string{"bucket": "logs", "prefix": "tier", "endpoint": job.endpoint},
 	})
 	scripts, user := tfOutput[map[string]string](r, "install_scripts"), policyUser(t, store, tfOutput[string](r, "store_policy"))
 	machines := map[string]*machine{}

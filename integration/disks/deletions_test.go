@@ -20,9 +20,15 @@ func TestDeletionsWhenNothingIsFree(t *testing.T) {
 	fs := kit.NewDisk(t, 96*mib).Path
 	logs := fs + "/logs"
 	b := start(t, t.TempDir(), map[string]string{
-		"log.dirs": logs, "disk.reserved.bytes": "0", "log.segment.delete.delay.ms": "100", "log.retention.check.interval.ms": "1000", "log.initial.task.delay.ms": "100", "log.remote.storage.enable": "false",
+		"log.dirs":                        logs,
+		"disk.reserved.bytes":             "0",
+		"log.segment.delete.delay.ms":     "100",
+		"log.retention.check.interval.ms": "1000",
+		"log.initial.task.delay.ms":       "100",
+		"log.remote.storage.enable":       "false",
 		// A periodic checkpoint would release the reserve while the disk is being filled, and the filler would take it.
-		"log.flush.offset.checkpoint.interval.ms": "3600000", "log.flush.start.offset.checkpoint.interval.ms": "3600000",
+		"log.flush.offset.checkpoint.interval.ms":       "3600000",
+		"log.flush.start.offset.checkpoint.interval.ms": "3600000",
 		"replica.high.watermark.checkpoint.interval.ms": "3600000",
 	})
 	b.create("t", 1, map[string]string{"segment.bytes": fmt.Sprint(2 * mib)})

@@ -30,9 +30,12 @@ func TestDiskFullWithTheStoreDown(t *testing.T) {
 	minio := kit.StartMinIO(t, "full")
 	fs := kit.NewDisk(t, total).Path
 	b := start(t, t.TempDir(), on(fs, map[string]string{
-		"disk.reserved.bytes": fmt.Sprint(reserve),
-		"remote.store.url":    "s3://full/", "remote.store.endpoint": "http://" + minio.Addr, "remote.store.path.style": "true",
-		"remote.store.access.key.id": kit.MinIOUser, "remote.store.secret.access.key": kit.MinIOPassword,
+		"disk.reserved.bytes":            fmt.Sprint(reserve),
+		"remote.store.url":               "s3://full/",
+		"remote.store.endpoint":          "http://" + minio.Addr,
+		"remote.store.path.style":        "true",
+		"remote.store.access.key.id":     kit.MinIOUser,
+		"remote.store.secret.access.key": kit.MinIOPassword,
 	}))
 	pid := b.Pid()
 	b.create("tiered", 1, map[string]string{"remote.storage.enable": "true", "segment.bytes": fmt.Sprint(4 * mib), "local.retention.bytes": "-2", "retention.ms": "-1"})

@@ -220,9 +220,12 @@ func (b *broker) alter(topic, key, value string) {
 // on puts every directory of a server on one file system.
 func on(fs string, set map[string]string) map[string]string {
 	all := map[string]string{
-		"log.dirs": filepath.Join(fs, "logs"), "metadata.log.dir": filepath.Join(fs, "metadata"), "remote.cache.dir": filepath.Join(fs, "cache"),
-		"remote.cache.size.bytes":   fmt.Sprint(4 * mib),
-		"log.initial.task.delay.ms": "200", "remote.log.manager.task.interval.ms": "200",
+		"log.dirs":                            filepath.Join(fs, "logs"),
+		"metadata.log.dir":                    filepath.Join(fs, "metadata"),
+		"remote.cache.dir":                    filepath.Join(fs, "cache"),
+		"remote.cache.size.bytes":             fmt.Sprint(4 * mib),
+		"log.initial.task.delay.ms":           "200",
+		"remote.log.manager.task.interval.ms": "200",
 	}
 	for k, v := range set {
 		all[k] = v

@@ -83,12 +83,18 @@ func StartKafkaCluster(t testing.TB, voters int, set map[string]string) (nodes [
 func newKafka(t testing.TB, dir, heap, addr, controller string, set map[string]string) *Kafka {
 	t.Helper()
 	all := map[string]string{
-		"process.roles": "broker,controller", "node.id": "1", "controller.quorum.voters": "1@" + controller,
-		"listeners":            "PLAINTEXT://" + addr + ",CONTROLLER://" + controller,
-		"advertised.listeners": "PLAINTEXT://" + addr, "controller.listener.names": "CONTROLLER",
-		"log.dirs": filepath.Join(dir, "logs"), "offsets.topic.replication.factor": "1",
-		"transaction.state.log.replication.factor": "1", "transaction.state.log.min.isr": "1",
-		"share.coordinator.state.topic.replication.factor": "1", "share.coordinator.state.topic.min.isr": "1",
+		"process.roles":                            "broker,controller",
+		"node.id":                                  "1",
+		"controller.quorum.voters":                 "1@" + controller,
+		"listeners":                                "PLAINTEXT://" + addr + ",CONTROLLER://" + controller,
+		"advertised.listeners":                     "PLAINTEXT://" + addr,
+		"controller.listener.names":                "CONTROLLER",
+		"log.dirs":                                 filepath.Join(dir, "logs"),
+		"offsets.topic.replication.factor":         "1",
+		"transaction.state.log.replication.factor": "1",
+		"transaction.state.log.min.isr":            "1",
+		"share.coordinator.state.topic.replication.factor": "1",
+		"share.coordinator.state.topic.min.isr":            "1",
 	}
 	k := configureKafka(t, dir, heap, addr, all, set)
 	const clusterID = "c3RyYW5kbGluZS10ZXN0cw" // any 16 bytes
@@ -104,16 +110,28 @@ func NewOldKafka(t testing.TB, addr string, set map[string]string) *Kafka {
 	dir, zooKeeperAddr := t.TempDir(), FreeAddr(t)
 	host, port, _ := strings.Cut(zooKeeperAddr, ":")
 	zooKeeper := configureKafka(t, t.TempDir(), "128M", zooKeeperAddr, map[string]string{
-		"dataDir": filepath.Join(dir, "zookeeper"), "clientPortAddress": host, "clientPort": port,
-		"admin.enableServer": "false", "forceSync": "no", "preAllocSize": "1024", "maxSessionTimeout": "120000",
+		"dataDir":            filepath.Join(dir, "zookeeper"),
+		"clientPortAddress":  host,
+		"clientPort":         port,
+		"admin.enableServer": "false",
+		"forceSync":          "no",
+		"preAllocSize":       "1024",
+		"maxSessionTimeout":  "120000",
 	}, nil)
 	zooKeeper.oldClass = "org.apache.zookeeper.server.ZooKeeperServerMain"
 	zooKeeper.Spawn()
 	k := configureKafka(t, dir, "256M", addr, map[string]string{
-		"broker.id": "1", "zookeeper.connect": zooKeeperAddr, "zookeeper.session.timeout.ms": "120000",
-		"listeners": "PLAINTEXT://" + addr, "log.dirs": filepath.Join(dir, "logs"), "log.cleaner.dedupe.buffer.size": "2097152",
-		"offsets.topic.replication.factor": "1", "offsets.topic.num.partitions": "1",
-		"transaction.state.log.replication.factor": "1", "transaction.state.log.min.isr": "1", "transaction.state.log.num.partitions": "1",
+		"broker.id":                                "1",
+		"zookeeper.connect":                        zooKeeperAddr,
+		"zookeeper.session.timeout.ms":             "120000",
+		"listeners":                                "PLAINTEXT://" + addr,
+		"log.dirs":                                 filepath.Join(dir, "logs"),
+		"log.cleaner.dedupe.buffer.size":           "2097152",
+		"offsets.topic.replication.factor":         "1",
+		"offsets.topic.num.partitions":             "1",
+		"transaction.state.log.replication.factor": "1",
+		"transaction.state.log.min.isr":            "1",
+		"transaction.state.log.num.partitions":     "1",
 	}, set)
 	k.oldClass = "kafka.Kafka"
 	return k

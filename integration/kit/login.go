@@ -94,7 +94,9 @@ func (p *Provider) Rotate() {
 // Settings returns the keys with which a broker accepts the provider's tokens.
 func (p *Provider) Settings() map[string]string {
 	return map[string]string{
-		"sasl.oauthbearer.jwks.endpoint.url": p.URL + "/jwks", "sasl.oauthbearer.expected.issuer": p.URL, "sasl.oauthbearer.expected.audience": "other,kafka",
+		"sasl.oauthbearer.jwks.endpoint.url": p.URL + "/jwks",
+		"sasl.oauthbearer.expected.issuer":   p.URL,
+		"sasl.oauthbearer.expected.audience": "other,kafka",
 	}
 }
 

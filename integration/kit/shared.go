@@ -22,8 +22,16 @@ func Shared(start func(testing.TB) *Cluster) func(testing.TB) *Cluster {
 		c.t, c.Nodes = t, nil
 		for _, s := range started.Nodes {
 			c.Nodes = append(c.Nodes, &Server{
-				Dir: s.Dir, Addr: s.Addr, Admin: s.Admin, Ready: s.Ready, CommandConfig: s.CommandConfig,
-				t: t, set: s.set, cmd: s.cmd, exited: s.exited, log: s.log,
+				Dir:           s.Dir,
+				Addr:          s.Addr,
+				Admin:         s.Admin,
+				Ready:         s.Ready,
+				CommandConfig: s.CommandConfig,
+				t:             t,
+				set:           s.set,
+				cmd:           s.cmd,
+				exited:        s.exited,
+				log:           s.log,
 			})
 		}
 		return &c

@@ -205,8 +205,11 @@ func TestMirrorMakerToStrandline(t *testing.T) {
 	t.Parallel()
 	kit.MirrorMaker(t) // skips before anything starts
 	both := map[string]string{
-		"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS",
-		"group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1",
+		"authorizer.class.name":                "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+		"super.users":                          "User:ANONYMOUS",
+		"group.initial.rebalance.delay.ms":     "0",
+		"offsets.topic.num.partitions":         "1",
+		"transaction.state.log.num.partitions": "1",
 	}
 	old := kit.NewKafka(t, t.TempDir(), "256M", both)
 	old.QuickStart = true

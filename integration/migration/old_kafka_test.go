@@ -23,11 +23,19 @@ func TestMirrorOfKafkaWithZooKeeper(t *testing.T) {
 	own := ca.Issue("kafka", "127.0.0.1")
 	oneLine := func(pem []byte) string { return strings.ReplaceAll(string(pem), "\n", `\n`) }
 	old := kit.NewOldKafka(t, plain, map[string]string{
-		"inter.broker.protocol.version": "2.7", "listeners": "PLAINTEXT://" + plain + ",SASL_SSL://" + secured,
-		"ssl.keystore.type": "PEM", "ssl.keystore.key": oneLine(own.Key), "ssl.keystore.certificate.chain": oneLine(own.Certificate),
-		"sasl.enabled.mechanisms": "PLAIN", "listener.name.sasl_ssl.plain.sasl.jaas.config": login + `user_mirror="open-sesame";`,
-		"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "super.users": "User:ANONYMOUS", "connections.max.reauth.ms": "5000",
-		"group.initial.rebalance.delay.ms": "0", "log.cleaner.backoff.ms": "100", "log.message.timestamp.difference.max.ms": "86400000",
+		"inter.broker.protocol.version":                 "2.7",
+		"listeners":                                     "PLAINTEXT://" + plain + ",SASL_SSL://" + secured,
+		"ssl.keystore.type":                             "PEM",
+		"ssl.keystore.key":                              oneLine(own.Key),
+		"ssl.keystore.certificate.chain":                oneLine(own.Certificate),
+		"sasl.enabled.mechanisms":                       "PLAIN",
+		"listener.name.sasl_ssl.plain.sasl.jaas.config": login + `user_mirror="open-sesame";`,
+		"authorizer.class.name":                         "kafka.security.authorizer.AclAuthorizer",
+		"super.users":                                   "User:ANONYMOUS",
+		"connections.max.reauth.ms":                     "5000",
+		"group.initial.rebalance.delay.ms":              "0",
+		"log.cleaner.backoff.ms":                        "100",
+		"log.message.timestamp.difference.max.ms":       "86400000",
 	})
 	old.Start()
 	node := kit.Start(t, map[string]string{

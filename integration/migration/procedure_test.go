@@ -37,15 +37,21 @@ func startProcedure(t *testing.T) *procedure {
 	p := &procedure{t: t, dir: t.TempDir(), ca: kit.NewCA(t)}
 	settings := p.ca.Stores(p.ca.Issue("broker", "127.0.0.1"))
 	maps.Copy(settings, map[string]string{
-		"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS;User:admin",
-		"sasl.enabled.mechanisms": "SCRAM-SHA-512", "log.cleaner.backoff.ms": "200",
-		"listener.security.protocol.map":   "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SASL_SSL:SASL_SSL",
-		"group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1",
+		"authorizer.class.name":                "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+		"super.users":                          "User:ANONYMOUS;User:admin",
+		"sasl.enabled.mechanisms":              "SCRAM-SHA-512",
+		"log.cleaner.backoff.ms":               "200",
+		"listener.security.protocol.map":       "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SASL_SSL:SASL_SSL",
+		"group.initial.rebalance.delay.ms":     "0",
+		"offsets.topic.num.partitions":         "1",
+		"transaction.state.log.num.partitions": "1",
 	})
 	kafkaSettings, plain, secured, controller := maps.Clone(settings), kit.FreeAddr(t), kit.FreeAddr(t), kit.FreeAddr(t)
 	listeners := "PLAINTEXT://" + plain + ",SASL_SSL://" + secured
 	maps.Copy(kafkaSettings, map[string]string{
-		"listeners": listeners + ",CONTROLLER://" + controller, "advertised.listeners": listeners, "controller.quorum.voters": "1@" + controller,
+		"listeners":                listeners + ",CONTROLLER://" + controller,
+		"advertised.listeners":     listeners,
+		"controller.quorum.voters": "1@" + controller,
 		"listener.name.sasl_ssl.scram-sha-512.sasl.jaas.config": "org.apache.kafka.common.security.scram.ScramLoginModule required;",
 		"log.cleaner.dedupe.buffer.size":                        "4194304",
 	})
@@ -76,7 +82,10 @@ func startProcedure(t *testing.T) *procedure {
 		}
 	}
 	for name, content := range map[string]string{
-		"ca.pem": string(p.ca.Certificate), "mirror.properties": p.mirrorLogin(), "old.properties": p.adminLogin(p.kafka), "new.properties": p.adminLogin(p.strandline),
+		"ca.pem":            string(p.ca.Certificate),
+		"mirror.properties": p.mirrorLogin(),
+		"old.properties":    p.adminLogin(p.kafka),
+		"new.properties":    p.adminLogin(p.strandline),
 	} {
 		require.NoError(t, os.WriteFile(filepath.Join(p.dir, name), []byte(content), 0o600))
 	}

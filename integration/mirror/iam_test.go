@@ -96,8 +96,11 @@ func TestAMirrorOutlivesItsIAMCredentials(t *testing.T) {
 	source.account.SetLifetime(5*time.Minute + time.Second) // keys are renewed five minutes before their end
 	source.produce("one")
 	here := side{Cluster: kit.NewCluster(t, 1, map[string]string{
-		"authorizer.class.name": config.StandardAuthorizer, "super.users": "User:ANONYMOUS", "offsets.topic.num.partitions": "1",
-		config.MirrorIAMHostsKey: "127.0.0.1", config.MirrorIAMRolesKey: msk.Role,
+		"authorizer.class.name":        config.StandardAuthorizer,
+		"super.users":                  "User:ANONYMOUS",
+		"offsets.topic.num.partitions": "1",
+		config.MirrorIAMHostsKey:       "127.0.0.1",
+		config.MirrorIAMRolesKey:       msk.Role,
 	}), t: t}
 	node := here.Node(1)
 	node.Env(source.account.Env("broker")...)

@@ -27,7 +27,12 @@ func askForCreation(t *testing.T, broker *kgo.Broker, topics ...string) bool {
 func joinStreamsGroup(t *testing.T, broker *kgo.Broker, input, changelog string) (details string) {
 	none := []kmsg.TaskIDs{}
 	req := &kmsg.StreamsGroupHeartbeatRequest{
-		Group: "app", MemberID: "m", RebalanceTimeoutMillis: 60_000, ActiveTasks: none, StandbyTasks: none, WarmupTasks: none,
+		Group:                  "app",
+		MemberID:               "m",
+		RebalanceTimeoutMillis: 60_000,
+		ActiveTasks:            none,
+		StandbyTasks:           none,
+		WarmupTasks:            none,
 		Topology: &kmsg.StreamsGroupHeartbeatRequestTopology{Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{
 			{SubtopologyID: "0", SourceTopics: []string{input}, StateChangelogTopics: []kmsg.TopicInfo{{Topic: changelog}}},
 		}},

@@ -21,8 +21,12 @@ func startWithLogins(t *testing.T, allowEveryone string) (source side, mirrorLog
 		return file
 	}
 	s := kit.Start(t, map[string]string{
-		"listeners": "SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms": "PLAIN", "offsets.topic.num.partitions": "1",
-		"authorizer.class.name": config.StandardAuthorizer, "super.users": "User:root", "allow.everyone.if.no.acl.found": allowEveryone,
+		"listeners":                      "SASL_PLAINTEXT://127.0.0.1:0",
+		"sasl.enabled.mechanisms":        "PLAIN",
+		"offsets.topic.num.partitions":   "1",
+		"authorizer.class.name":          config.StandardAuthorizer,
+		"super.users":                    "User:root",
+		"allow.everyone.if.no.acl.found": allowEveryone,
 
 		"listener.name.sasl_plaintext.plain.sasl.jaas.config": `org.apache.kafka.common.security.plain.PlainLoginModule required user_root="pw" user_mirror="pw";`,
 	})

@@ -60,8 +60,11 @@ func TestMirrorsShowNoCredentialsOrHiddenNames(t *testing.T) {
 	}
 	secured := func() side {
 		s := kit.Start(t, map[string]string{
-			"listeners": "SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms": "PLAIN", "offsets.topic.num.partitions": "1",
-			"authorizer.class.name": config.StandardAuthorizer, "super.users": "User:root",
+			"listeners":                    "SASL_PLAINTEXT://127.0.0.1:0",
+			"sasl.enabled.mechanisms":      "PLAIN",
+			"offsets.topic.num.partitions": "1",
+			"authorizer.class.name":        config.StandardAuthorizer,
+			"super.users":                  "User:root",
 
 			"listener.name.sasl_plaintext.plain.sasl.jaas.config": `org.apache.kafka.common.security.plain.PlainLoginModule required user_root="` + password + `" user_alice="` + password + `";`,
 		})

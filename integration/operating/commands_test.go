@@ -165,8 +165,12 @@ func TestMovesOnALoneBroker(t *testing.T) {
 	d.fails(1, "cluster drain 1", ".")
 	require.Equal(t, level, s.Feature("strandline.version"), "the way back to an older release stays open")
 	for line, pattern := range map[string]string{
-		"rebalance --execute --cancel": "not both", "rebalance --execute --rate fast": "--rate", "rebalance 4": "no argument",
-		"drain": "one node id", "drain four": "want a node id", "drain 1 --cancel --rate 1MiB": "no --rate",
+		"rebalance --execute --cancel":    "not both",
+		"rebalance --execute --rate fast": "--rate",
+		"rebalance 4":                     "no argument",
+		"drain":                           "one node id",
+		"drain four":                      "want a node id",
+		"drain 1 --cancel --rate 1MiB":    "no --rate",
 	} {
 		d.fails(2, "cluster "+line, pattern)
 	}

@@ -36,10 +36,14 @@ func TestTheLogLevelChangesAtRunTime(t *testing.T) {
 
 	conn := kit.Dial(t, one.Addr)
 	alter := func(node, logger string, op kmsg.IncrementalAlterConfigOp, level string, validateOnly bool) error {
-		req := &kmsg.IncrementalAlterConfigsRequest{Version: 1, ValidateOnly: validateOnly, Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
-			ResourceType: kmsg.ConfigResourceTypeBrokerLogger, ResourceName: node,
-			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: logger, Op: op, Value: &level}},
-		}}}
+		req := &kmsg.IncrementalAlterConfigsRequest{
+			Version:      1,
+			ValidateOnly: validateOnly,
+			Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+				ResourceType: kmsg.ConfigResourceTypeBrokerLogger, ResourceName: node,
+				Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: logger, Op: op, Value: &level}},
+			}},
+		}
 		return kerr.ErrorForCode(conn.Call(req).(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorCode)
 	}
 	const set = kmsg.IncrementalAlterConfigOpSet

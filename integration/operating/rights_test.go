@@ -19,10 +19,14 @@ func TestWhatTheTierShowsAndStores(t *testing.T) {
 	ca, store := kit.NewCA(t), t.TempDir()
 	set := ca.Stores(ca.Issue("admin", "127.0.0.1"))
 	maps.Copy(set, map[string]string{
-		"listener.security.protocol.map": "PLAINTEXT:SSL,CONTROLLER:SSL", "ssl.client.auth": "required",
-		"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:CN=admin",
-		"remote.store.url": "file://" + store, "remote.log.manager.task.interval.ms": "200", "remote.backup.credentials.enable": "true",
-		"remote.recovery.window.ms": "3600000",
+		"listener.security.protocol.map":      "PLAINTEXT:SSL,CONTROLLER:SSL",
+		"ssl.client.auth":                     "required",
+		"authorizer.class.name":               "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+		"super.users":                         "User:CN=admin",
+		"remote.store.url":                    "file://" + store,
+		"remote.log.manager.task.interval.ms": "200",
+		"remote.backup.credentials.enable":    "true",
+		"remote.recovery.window.ms":           "3600000",
 	})
 	d := newDesk(t, set, "", "", "")
 	files := map[string]string{}

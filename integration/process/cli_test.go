@@ -66,8 +66,12 @@ func lines(s string) []string {
 func TestCommandLine(t *testing.T) {
 	tier := filepath.Join(t.TempDir(), "tier")
 	server := kit.Start(t, map[string]string{
-		"remote.store.url": "file://" + tier, "log.segment.bytes": "1048576", "log.roll.ms": "200",
-		"remote.log.manager.task.interval.ms": "100", "remote.object.delete.delay.ms": "100", "log.initial.task.delay.ms": "100",
+		"remote.store.url":                    "file://" + tier,
+		"log.segment.bytes":                   "1048576",
+		"log.roll.ms":                         "200",
+		"remote.log.manager.task.interval.ms": "100",
+		"remote.object.delete.delay.ms":       "100",
+		"log.initial.task.delay.ms":           "100",
 	})
 	t.Run("version", func(t *testing.T) {
 		s := shell{server, t}

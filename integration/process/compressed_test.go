@@ -147,12 +147,18 @@ func framingCases(t *testing.T) []packedCase {
 // timestamp, which the broker has to correct.
 func producePacked(t *testing.T, conn *kit.Raw, compression string, cases []packedCase, stored func(name string, p *kmsg.FetchResponseTopicPartition)) {
 	topic := "packed-" + compression
-	created := conn.Call(&kmsg.CreateTopicsRequest{Version: 5, TimeoutMillis: 30_000, Topics: []kmsg.CreateTopicsRequestTopic{{
-		Topic: topic, NumPartitions: 1, ReplicationFactor: 1,
-		Configs: []kmsg.CreateTopicsRequestTopicConfig{
-			{Name: "max.decompressed.message.bytes", Value: new(packedRecordMax)}, {Name: "compression.type", Value: &compression},
-		},
-	}}})
+	created := conn.Call(&kmsg.CreateTopicsRequest{
+		Version:       5,
+		TimeoutMillis: 30_000,
+		Topics: []kmsg.CreateTopicsRequestTopic{{
+			Topic:             topic,
+			NumPartitions:     1,
+			ReplicationFactor: 1,
+			Configs: []kmsg.CreateTopicsRequestTopicConfig{
+				{Name: "max.decompressed.message.bytes", Value: new(packedRecordMax)}, {Name: "compression.type", Value: &compression},
+			},
+		}},
+	})
 	require.Zero(t, created.(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode)
 	fetch := func(offset int64) *kmsg.FetchResponseTopicPartition {
 		req := kit.Fetch(12, topic, 0, offset, 1)
@@ -164,9 +170,17 @@ func producePacked(t *testing.T, conn *kit.Raw, compression string, cases []pack
 	for _, c := range cases {
 		name := c.codec.String() + ": " + c.name
 		b := recordbatch.Batch((&kmsg.RecordBatch{
-			Length: int32(recordbatch.HeaderBytes - recordbatch.PrefixBytes + len(c.payload)), Magic: 2, Attributes: int16(c.codec),
-			LastOffsetDelta: 2, NumRecords: 3, FirstTimestamp: now, MaxTimestamp: now,
-			ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1, Records: c.payload,
+			Length:          int32(recordbatch.HeaderBytes - recordbatch.PrefixBytes + len(c.payload)),
+			Magic:           2,
+			Attributes:      int16(c.codec),
+			LastOffsetDelta: 2,
+			NumRecords:      3,
+			FirstTimestamp:  now,
+			MaxTimestamp:    now,
+			ProducerID:      -1,
+			ProducerEpoch:   -1,
+			FirstSequence:   -1,
+			Records:         c.payload,
 		}).AppendTo(nil))
 		binary.BigEndian.PutUint32(b[17:], b.ComputeCRC())
 		answer := conn.Call(kit.Produce(9, topic, 0, b)).(*kmsg.ProduceResponse).Topics[0].Partitions[0]

@@ -21,9 +21,15 @@ import (
 func startSource(t *testing.T) (shell, string) {
 	store := "file://" + t.TempDir()
 	source := shell{kit.Start(t, map[string]string{
-		"remote.store.url": store, "remote.recovery.window.ms": "3600000", "remote.object.delete.delay.ms": "0",
-		"remote.manifest.interval.ms": "200", "remote.log.manager.task.interval.ms": "200", "log.retention.check.interval.ms": "200",
-		"log.initial.task.delay.ms": "0", "offsets.topic.num.partitions": "1", "schema.registry.listeners": "http://127.0.0.1:0",
+		"remote.store.url":                    store,
+		"remote.recovery.window.ms":           "3600000",
+		"remote.object.delete.delay.ms":       "0",
+		"remote.manifest.interval.ms":         "200",
+		"remote.log.manager.task.interval.ms": "200",
+		"log.retention.check.interval.ms":     "200",
+		"log.initial.task.delay.ms":           "0",
+		"offsets.topic.num.partitions":        "1",
+		"schema.registry.listeners":           "http://127.0.0.1:0",
 	}), t}
 	source.does("", "topic", "create", "orders", "--partitions", "3")
 	source.feed("orders", 3, 0, 4)

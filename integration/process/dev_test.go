@@ -19,8 +19,11 @@ import (
 // newDev prepares `server --dev` on free ports. tmp is its TMPDIR.
 func newDev(t *testing.T, flags ...string) (s *kit.Server, tmp string) {
 	s = kit.New(t, t.TempDir(), map[string]string{
-		"log.dirs": "-", "metadata.log.dir": "-", "remote.cache.dir": "-",
-		"schema.registry.listeners": "http://127.0.0.1:0", "ready.file": filepath.Join(t.TempDir(), "ready.json"),
+		"log.dirs":                  "-",
+		"metadata.log.dir":          "-",
+		"remote.cache.dir":          "-",
+		"schema.registry.listeners": "http://127.0.0.1:0",
+		"ready.file":                filepath.Join(t.TempDir(), "ready.json"),
 	})
 	s.Flags = append([]string{"--dev"}, flags...)
 	tmp = t.TempDir()
@@ -80,7 +83,9 @@ func TestDevServesEverythingAndLeavesNothing(t *testing.T) {
 func TestEveryEndOfDevRemovesItsFolder(t *testing.T) {
 	t.Parallel()
 	for name, signals := range map[string][]syscall.Signal{
-		"Ctrl-C": {syscall.SIGINT}, "a closed terminal": {syscall.SIGHUP}, "a second signal": {syscall.SIGINT, syscall.SIGTERM},
+		"Ctrl-C":            {syscall.SIGINT},
+		"a closed terminal": {syscall.SIGHUP},
+		"a second signal":   {syscall.SIGINT, syscall.SIGTERM},
 	} {
 		s, tmp := newDev(t)
 		s.MustStart()

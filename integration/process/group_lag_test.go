@@ -17,7 +17,9 @@ import (
 func TestLagOfAllGroups(t *testing.T) {
 	t.Parallel()
 	s := shell{kit.Start(t, map[string]string{
-		"offsets.topic.num.partitions": "4", "authorizer.class.name": config.StandardAuthorizer, "allow.everyone.if.no.acl.found": "true",
+		"offsets.topic.num.partitions":   "4",
+		"authorizer.class.name":          config.StandardAuthorizer,
+		"allow.everyone.if.no.acl.found": "true",
 	}), t}
 	require.Empty(t, s.does("", "group", "describe", "--all"))
 	s.fails(2, "", []string{"group", "describe", "--all", "g"}, "--all")

@@ -622,7 +622,9 @@ func TestNoCoordinator(t *testing.T) {
 func TestMetricsOfGroups(t *testing.T) {
 	t.Parallel()
 	s := shell{kit.Start(t, map[string]string{
-		"group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "4", "offsets.retention.check.interval.ms": "200",
+		"group.initial.rebalance.delay.ms":    "0",
+		"offsets.topic.num.partitions":        "4",
+		"offsets.retention.check.interval.ms": "200",
 	}), t}
 	s.does("", "topic", "create", "t", "--partitions", "2")
 	s.feed("t", 2, 0, 50)

@@ -32,7 +32,9 @@ func TestMetricsAreCleanForPromtool(t *testing.T) {
 func busy(t *testing.T) *kit.Server {
 	t.Helper()
 	s := kit.Start(t, map[string]string{
-		"remote.log.manager.task.interval.ms": "100", "log.retention.check.interval.ms": "100", "log.initial.task.delay.ms": "100",
+		"remote.log.manager.task.interval.ms": "100",
+		"log.retention.check.interval.ms":     "100",
+		"log.initial.task.delay.ms":           "100",
 	})
 	for _, args := range [][]string{
 		{"topic", "create", "m", "--config", "segment.bytes=1200000", "--config", "remote.storage.enable=true"},

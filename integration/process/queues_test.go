@@ -64,8 +64,14 @@ func TestQueueCommands(t *testing.T) {
 		queueRights(shell{kit.Start(t, settings), t}, "rights")
 	})
 	for name, run := range map[string]func(shell, string){
-		"manual": queuesOfTheManual, "print": printedIsAccepted, "start": queueBegins, "held": heldRecords, "stuck": stuckDeadLetters,
-		"pipe": closedPipeReleases, "mistakes": queueMistakes, "dropped": droppedRecords,
+		"manual":   queuesOfTheManual,
+		"print":    printedIsAccepted,
+		"start":    queueBegins,
+		"held":     heldRecords,
+		"stuck":    stuckDeadLetters,
+		"pipe":     closedPipeReleases,
+		"mistakes": queueMistakes,
+		"dropped":  droppedRecords,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

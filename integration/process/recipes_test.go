@@ -158,9 +158,15 @@ func TestMakeRunKeepsItsFoldersAndSettings(t *testing.T) {
 	settings, err := cmd.CombinedOutput()
 	require.NoError(t, err, "%s", settings)
 	for key, value := range map[string]string{
-		"log.dirs": "data/logs", "metadata.log.dir": "data/metadata", "remote.cache.dir": "data/cache", "remote.store.url": "file://.*/data/tier",
-		"log.remote.storage.compacted.enable": "true", "log.remote.copy.max.lag.ms": "3600000", "disk.reserved.bytes": "268435456",
-		"group.initial.rebalance.delay.ms": "0", "schema.registry.listeners": "http://localhost:8081",
+		"log.dirs":                            "data/logs",
+		"metadata.log.dir":                    "data/metadata",
+		"remote.cache.dir":                    "data/cache",
+		"remote.store.url":                    "file://.*/data/tier",
+		"log.remote.storage.compacted.enable": "true",
+		"log.remote.copy.max.lag.ms":          "3600000",
+		"disk.reserved.bytes":                 "268435456",
+		"group.initial.rebalance.delay.ms":    "0",
+		"schema.registry.listeners":           "http://localhost:8081",
 	} {
 		require.Regexp(t, "(?m)^"+key+" += "+value+" ", string(settings))
 	}

@@ -302,9 +302,13 @@ func TestTermWithTheStoreHanging(t *testing.T) {
 		}
 	}()
 	s := kit.Start(t, map[string]string{
-		"remote.store.url": "s3://bucket/prefix", "remote.store.endpoint": "http://" + ln.Addr().String(),
-		"remote.store.access.key.id": "a", "remote.store.secret.access.key": "b", "remote.store.region": "us-east-1",
-		"remote.log.manager.task.interval.ms": "100", "log.initial.task.delay.ms": "100",
+		"remote.store.url":                    "s3://bucket/prefix",
+		"remote.store.endpoint":               "http://" + ln.Addr().String(),
+		"remote.store.access.key.id":          "a",
+		"remote.store.secret.access.key":      "b",
+		"remote.store.region":                 "us-east-1",
+		"remote.log.manager.task.interval.ms": "100",
+		"log.initial.task.delay.ms":           "100",
 	})
 	_, errOut, code := s.CLI("hello\n", "produce", "t")
 	require.Zero(t, code, errOut)

@@ -207,9 +207,14 @@ func TestTermDuringUploads(t *testing.T) {
 	props := m.Properties("stop")
 	props["remote.store.endpoint"] = "http://" + proxy.Addr
 	for k, v := range map[string]string{
-		"log.segment.bytes": "1048576", "log.local.retention.bytes": "1048576", "remote.log.manager.task.interval.ms": "100",
-		"log.initial.task.delay.ms": "100", "log.retention.check.interval.ms": "100", "log.segment.delete.delay.ms": "100",
-		"remote.upload.deadline.ms": "5000", "remote.object.delete.delay.ms": "500",
+		"log.segment.bytes":                   "1048576",
+		"log.local.retention.bytes":           "1048576",
+		"remote.log.manager.task.interval.ms": "100",
+		"log.initial.task.delay.ms":           "100",
+		"log.retention.check.interval.ms":     "100",
+		"log.segment.delete.delay.ms":         "100",
+		"remote.upload.deadline.ms":           "5000",
+		"remote.object.delete.delay.ms":       "500",
 	} {
 		props[k] = v
 	}

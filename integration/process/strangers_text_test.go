@@ -13,7 +13,9 @@ import (
 func TestOtherPeoplesSchemasNeitherForgeLinesNorStopAGroup(t *testing.T) {
 	t.Parallel()
 	s := kit.Start(t, map[string]string{
-		"schema.registry.listeners": "http://" + kit.FreeAddr(t), "authorizer.class.name": config.StandardAuthorizer, "allow.everyone.if.no.acl.found": "true",
+		"schema.registry.listeners":      "http://" + kit.FreeAddr(t),
+		"authorizer.class.name":          config.StandardAuthorizer,
+		"allow.everyone.if.no.acl.found": "true",
 	})
 	command := func(want int, input, line string) string {
 		stdout, stderr, code := s.CLI(input, strings.Fields(line)...)

@@ -62,7 +62,9 @@ func TestAnUnusedStoreIsLeftAlone(t *testing.T) {
 	// A new broker in the same working directory does not mind that store.
 	fresh := t.TempDir()
 	second := kit.New(t, first.Dir, map[string]string{
-		"log.dirs": filepath.Join(fresh, "logs"), "metadata.log.dir": filepath.Join(fresh, "metadata"), "remote.manifest.interval.ms": "100",
+		"log.dirs":                    filepath.Join(fresh, "logs"),
+		"metadata.log.dir":            filepath.Join(fresh, "metadata"),
+		"remote.manifest.interval.ms": "100",
 	})
 	before := kit.Files(t, filepath.Join(first.Dir, "data"), "")
 	second.MustStart()

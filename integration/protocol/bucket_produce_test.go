@@ -19,8 +19,11 @@ import (
 func TestProduceToABucketTopic(t *testing.T) {
 	t.Parallel()
 	c := kit.StartZones(t, map[string]string{
-		"bucket.write.linger.ms": "20", "compat.legacy.clients": "true",
-		"authorizer.class.name": config.StandardAuthorizer, "allow.everyone.if.no.acl.found": "true", "node.principals": "User:ANONYMOUS",
+		"bucket.write.linger.ms":         "20",
+		"compat.legacy.clients":          "true",
+		"authorizer.class.name":          config.StandardAuthorizer,
+		"allow.everyone.if.no.acl.found": "true",
+		"node.principals":                "User:ANONYMOUS",
 	})
 	create := func(name string, configs ...string) (leader, follower *kit.Raw) {
 		c.CreateTopic(name, 1, 3, configs...)

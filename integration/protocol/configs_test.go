@@ -111,8 +111,14 @@ func explicitDefault(t *testing.T, addr string) {
 	c := kit.Dial(t, addr)
 	topic, _ := create(t, c, 1)
 	for key, def := range map[string]string{
-		"cleanup.policy": "delete", "retention.ms": "604800000", "max.message.bytes": "1048588", "compression.type": "producer",
-		"min.insync.replicas": "1", "flush.messages": "9223372036854775807", "retention.bytes": "-1", "preallocate": "false",
+		"cleanup.policy":      "delete",
+		"retention.ms":        "604800000",
+		"max.message.bytes":   "1048588",
+		"compression.type":    "producer",
+		"min.insync.replicas": "1",
+		"flush.messages":      "9223372036854775807",
+		"retention.bytes":     "-1",
+		"preallocate":         "false",
 	} {
 		before, source := value(c, ofTopic, topic, key)
 		require.Equal(t, def, before, key)

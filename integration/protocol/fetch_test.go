@@ -365,8 +365,15 @@ func edgeOffsets(t *testing.T, addr string) {
 	require.EqualValues(t, 4, deleteRecords(c, 1, topic, 0, 4).LowWatermark)
 	for version := int16(4); version <= 18; version++ {
 		for offset, want := range map[int64]*kerr.Error{
-			-1: kerr.OffsetOutOfRange, 0: kerr.OffsetOutOfRange, 3: kerr.OffsetOutOfRange, 4: nil, 9: nil, 10: nil,
-			11: kerr.OffsetOutOfRange, 1 << 62: kerr.OffsetOutOfRange, -1 << 63: kerr.OffsetOutOfRange,
+			-1:       kerr.OffsetOutOfRange,
+			0:        kerr.OffsetOutOfRange,
+			3:        kerr.OffsetOutOfRange,
+			4:        nil,
+			9:        nil,
+			10:       nil,
+			11:       kerr.OffsetOutOfRange,
+			1 << 62:  kerr.OffsetOutOfRange,
+			-1 << 63: kerr.OffsetOutOfRange,
 		} {
 			p := ask[*kmsg.FetchResponse](c, waiting(version, topic, id, 0, offset, 0, 1)).Topics[0].Partitions[0]
 			same(t, want, p.ErrorCode, "version %d offset %d", version, offset)

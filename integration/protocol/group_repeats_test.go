@@ -50,7 +50,10 @@ func TestRepeatsDoNotMultiplyTheWorkOfGroups(t *testing.T) {
 	require.EqualValues(t, 7, fetched.Groups[0].Topics[0].Partitions[1].Offset, "a later mention is answered too")
 	same(t, kerr.InvalidRequest, fetched.Groups[1].ErrorCode)
 	same(t, kerr.InvalidCommitOffsetSize, ask[*kmsg.OffsetCommitResponse](c, &kmsg.OffsetCommitRequest{
-		Version: 8, Group: long, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{{Topic: topic, Partitions: repeats(kmsg.OffsetCommitRequestTopicPartition{})}},
+		Version:    8,
+		Group:      long,
+		Generation: -1,
+		Topics:     []kmsg.OffsetCommitRequestTopic{{Topic: topic, Partitions: repeats(kmsg.OffsetCommitRequestTopicPartition{})}},
 	}).Topics[0].Partitions[0].ErrorCode)
 	same(t, kerr.InvalidRequest, ask[*kmsg.OffsetDeleteResponse](c, &kmsg.OffsetDeleteRequest{
 		Group: long, Topics: []kmsg.OffsetDeleteRequestTopic{{Topic: topic, Partitions: repeats(kmsg.OffsetDeleteRequestTopicPartition{})}},

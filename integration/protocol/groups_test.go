@@ -264,8 +264,12 @@ func TestGroupsSurviveCompaction(t *testing.T) {
 		length = 5 * time.Minute
 	}
 	s := own(t, map[string]string{
-		"group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "3", "offsets.topic.segment.bytes": "16384",
-		"log.cleaner.backoff.ms": "50", "log.cleaner.min.cleanable.ratio": "0.01", "offsets.commit.timeout.ms": "60000",
+		"group.initial.rebalance.delay.ms": "0",
+		"offsets.topic.num.partitions":     "3",
+		"offsets.topic.segment.bytes":      "16384",
+		"log.cleaner.backoff.ms":           "50",
+		"log.cleaner.min.cleanable.ratio":  "0.01",
+		"offsets.commit.timeout.ms":        "60000",
 	})
 	s.Set("listeners", "PLAINTEXT://"+s.Addr)
 	w := newWorld(t, s.Addr)

@@ -172,7 +172,9 @@ func TestDeletedRecordsStayDeleted(t *testing.T) {
 func TestLookupsInExpiredTopics(t *testing.T) {
 	t.Parallel()
 	s := own(t, map[string]string{
-		"log.retention.check.interval.ms": "100", "log.initial.task.delay.ms": "100", "log.segment.delete.delay.ms": "100",
+		"log.retention.check.interval.ms": "100",
+		"log.initial.task.delay.ms":       "100",
+		"log.segment.delete.delay.ms":     "100",
 	})
 	c := kit.Dial(t, s.Addr)
 	topic, id := create(t, c, 2)

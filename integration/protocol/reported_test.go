@@ -195,11 +195,20 @@ func (p *parked) ends() kmsg.Response {
 
 // unordered are the entries of lists that have no order.
 var unordered = map[string]bool{
-	"JoinGroupResponseMember": true, "DescribeGroupsResponseGroupMember": true, "DeleteGroupsResponseGroup": true,
-	"ConsumerGroupDescribeResponseGroupMember": true, "ConsumerGroupHeartbeatResponseAssignmentTopic": true, "AssignmentTopicPartition": true,
-	"OffsetFetchResponseGroupTopicPartition": true, "OffsetFetchResponseTopicPartition": true, "OffsetFetchResponseGroupTopic": true,
-	"DescribeGroupsResponseGroup": true, "ConsumerGroupDescribeResponseGroup": true, "string": true,
-	"OffsetCommitResponseTopicPartition": true, "OffsetDeleteResponseTopicPartition": true,
+	"JoinGroupResponseMember":                       true,
+	"DescribeGroupsResponseGroupMember":             true,
+	"DeleteGroupsResponseGroup":                     true,
+	"ConsumerGroupDescribeResponseGroupMember":      true,
+	"ConsumerGroupHeartbeatResponseAssignmentTopic": true,
+	"AssignmentTopicPartition":                      true,
+	"OffsetFetchResponseGroupTopicPartition":        true,
+	"OffsetFetchResponseTopicPartition":             true,
+	"OffsetFetchResponseGroupTopic":                 true,
+	"DescribeGroupsResponseGroup":                   true,
+	"ConsumerGroupDescribeResponseGroup":            true,
+	"string":                                        true,
+	"OffsetCommitResponseTopicPartition":            true,
+	"OffsetDeleteResponseTopicPartition":            true,
 }
 
 // brief is an answer in one line: fields that are zero, -1 or empty are left out.

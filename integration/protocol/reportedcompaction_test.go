@@ -22,8 +22,11 @@ func TestReportedOfCompaction(t *testing.T) {
 		addr = broker(t)
 	} else {
 		addr = kit.Start(t, map[string]string{
-			"log.cleaner.backoff.ms": "100", "log.cleaner.min.cleanable.ratio": "0.001",
-			"log.retention.check.interval.ms": "300", "log.initial.task.delay.ms": "300", "log.segment.delete.delay.ms": "100",
+			"log.cleaner.backoff.ms":          "100",
+			"log.cleaner.min.cleanable.ratio": "0.001",
+			"log.retention.check.interval.ms": "300",
+			"log.initial.task.delay.ms":       "300",
+			"log.segment.delete.delay.ms":     "100",
 		}).Addr
 	}
 	replay(t, addr, "testdata/compaction-kafka-4.4.0.json", reportedOfCompaction)

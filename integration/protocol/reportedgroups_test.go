@@ -14,11 +14,16 @@ import (
 // reportedSettings are those that the reference had, too: small limits, so that a
 // scenario meets them at once.
 var reportedSettings = map[string]string{
-	"group.initial.rebalance.delay.ms": "0", "group.min.session.timeout.ms": "500", "group.max.session.timeout.ms": "60000",
-	"group.max.size": "4", "group.consumer.max.size": "4", "offsets.topic.num.partitions": "4",
-	"group.consumer.min.session.timeout.ms": "500", "group.consumer.min.heartbeat.interval.ms": "100",
-	"group.consumer.assignment.interval.ms": "0",
-	"offset.metadata.max.bytes":             "100",
+	"group.initial.rebalance.delay.ms":         "0",
+	"group.min.session.timeout.ms":             "500",
+	"group.max.session.timeout.ms":             "60000",
+	"group.max.size":                           "4",
+	"group.consumer.max.size":                  "4",
+	"offsets.topic.num.partitions":             "4",
+	"group.consumer.min.session.timeout.ms":    "500",
+	"group.consumer.min.heartbeat.interval.ms": "100",
+	"group.consumer.assignment.interval.ms":    "0",
+	"offset.metadata.max.bytes":                "100",
 }
 
 // TestReportedOfGroups replays public bug reports about classic groups and offsets.
@@ -860,41 +865,49 @@ func TestReportedOfExpiry(t *testing.T) {
 }
 
 var reportedOfExpiry = []reported{
-	{name: "how long to keep an offset", from: "redpanda #7624, #7626, #8158", play: func(s *transcript) {
-		topic, tid := s.theTopic("topic", 1)
-		for _, ms := range []int64{0, 500, 1 << 40} {
-			id := s.theGroup("g")
-			req := commitOf(3, id, "", -1, topic, tid, 1)
-			req.RetentionTimeMillis = ms
-			s.tell("commit", req)
-			if ms < 1<<40 {
-				s.untilGone(id)
-			} else {
-				pause(2 * time.Second) // several passes must leave it alone
-				s.tell("its offsets", &kmsg.OffsetFetchRequest{Version: 8, Groups: []kmsg.OffsetFetchRequestGroup{{Group: id, MemberEpoch: -1}}})
+	{
+		name: "how long to keep an offset",
+		from: "redpanda #7624, #7626, #8158",
+		play: func(s *transcript) {
+			topic, tid := s.theTopic("topic", 1)
+			for _, ms := range []int64{0, 500, 1 << 40} {
+				id := s.theGroup("g")
+				req := commitOf(3, id, "", -1, topic, tid, 1)
+				req.RetentionTimeMillis = ms
+				s.tell("commit", req)
+				if ms < 1<<40 {
+					s.untilGone(id)
+				} else {
+					pause(2 * time.Second) // several passes must leave it alone
+					s.tell("its offsets", &kmsg.OffsetFetchRequest{Version: 8, Groups: []kmsg.OffsetFetchRequestGroup{{Group: id, MemberEpoch: -1}}})
+				}
+				s.listed(id)
 			}
-			s.listed(id)
-		}
-	}},
-	{name: "how long to keep a member's offset", from: "KAFKA-13636, redpanda #4011", play: func(s *transcript) {
-		topic, tid := s.theTopic("topic", 1)
-		other, oid := s.theTopic("other", 1)
-		id := s.theGroup("g")
-		a := s.join("a", id, "", func(r *kmsg.JoinGroupRequest) {
-			r.Protocols = []kmsg.JoinGroupRequestProtocol{protocol("range", topic)}
-		})
-		s.sync("a syncs", id, a, a.MemberID)
-		for _, t := range []struct {
-			topic string
-			tid   [16]byte
-		}{{topic, tid}, {other, oid}} {
-			req := commitOf(3, id, a.MemberID, a.Generation, t.topic, t.tid, 1)
-			req.RetentionTimeMillis = 300
-			s.tell("commit", req)
-		}
-		all := &kmsg.OffsetFetchRequest{Version: 8, Groups: []kmsg.OffsetFetchRequestGroup{{Group: id, MemberEpoch: -1}}}
-		s.awaits("its offsets", all, func(r kmsg.Response) bool { return len(r.(*kmsg.OffsetFetchResponse).Groups[0].Topics) == 1 })
-	}},
+		},
+	},
+	{
+		name: "how long to keep a member's offset",
+		from: "KAFKA-13636, redpanda #4011",
+		play: func(s *transcript) {
+			topic, tid := s.theTopic("topic", 1)
+			other, oid := s.theTopic("other", 1)
+			id := s.theGroup("g")
+			a := s.join("a", id, "", func(r *kmsg.JoinGroupRequest) {
+				r.Protocols = []kmsg.JoinGroupRequestProtocol{protocol("range", topic)}
+			})
+			s.sync("a syncs", id, a, a.MemberID)
+			for _, t := range []struct {
+				topic string
+				tid   [16]byte
+			}{{topic, tid}, {other, oid}} {
+				req := commitOf(3, id, a.MemberID, a.Generation, t.topic, t.tid, 1)
+				req.RetentionTimeMillis = 300
+				s.tell("commit", req)
+			}
+			all := &kmsg.OffsetFetchRequest{Version: 8, Groups: []kmsg.OffsetFetchRequestGroup{{Group: id, MemberEpoch: -1}}}
+			s.awaits("its offsets", all, func(r kmsg.Response) bool { return len(r.(*kmsg.OffsetFetchResponse).Groups[0].Topics) == 1 })
+		},
+	},
 }
 
 func long(c byte, n int) string {

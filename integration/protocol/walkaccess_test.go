@@ -12,19 +12,29 @@ import (
 
 // stateless is a scenario that needs no fixture. Users are compared in the order of their names.
 func stateless(name string, req func() kmsg.Request) scenario {
-	return scenario{name: name, ask: func(*world, int16) kmsg.Request { return req() }, mean: func(_ *world, resp kmsg.Response) {
-		switch r := resp.(type) {
-		case *kmsg.AlterUserSCRAMCredentialsResponse:
-			slices.SortFunc(r.Results, func(a, b kmsg.AlterUserSCRAMCredentialsResponseResult) int { return cmp.Compare(a.User, b.User) })
-		case *kmsg.DescribeUserSCRAMCredentialsResponse:
-			slices.SortFunc(r.Results, func(a, b kmsg.DescribeUserSCRAMCredentialsResponseResult) int { return cmp.Compare(a.User, b.User) })
-		}
-	}}
+	return scenario{
+		name: name,
+		ask:  func(*world, int16) kmsg.Request { return req() },
+		mean: func(_ *world, resp kmsg.Response) {
+			switch r := resp.(type) {
+			case *kmsg.AlterUserSCRAMCredentialsResponse:
+				slices.SortFunc(r.Results, func(a, b kmsg.AlterUserSCRAMCredentialsResponseResult) int { return cmp.Compare(a.User, b.User) })
+			case *kmsg.DescribeUserSCRAMCredentialsResponse:
+				slices.SortFunc(r.Results, func(a, b kmsg.DescribeUserSCRAMCredentialsResponseResult) int { return cmp.Compare(a.User, b.User) })
+			}
+		},
+	}
 }
 
 var describeACLsRow = walkRow{scenarios: []scenario{stateless("without an authorizer", func() kmsg.Request {
 	return &kmsg.DescribeACLsRequest{
-		ResourceType: 2, ResourceName: new("t"), ResourcePatternType: 4, Principal: new("User:a"), Host: new("*"), Operation: 3, PermissionType: 3,
+		ResourceType:        2,
+		ResourceName:        new("t"),
+		ResourcePatternType: 4,
+		Principal:           new("User:a"),
+		Host:                new("*"),
+		Operation:           3,
+		PermissionType:      3,
 	}
 })}}
 

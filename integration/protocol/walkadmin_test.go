@@ -9,19 +9,73 @@ import (
 
 // walk has a row for every API that is advertised.
 var walk = map[int16]walkRow{
-	24: addPartitionsRow, 25: addOffsetsRow, 26: endTxnRow, 65: describeTransactionsRow, 66: listTransactionsRow,
-	0: produceRow, 1: fetchRow, 2: listOffsetsRow, 3: metadataRow, 18: apiVersionsRow, 19: createTopicsRow, 20: deleteTopicsRow, 21: deleteRecordsRow,
-	22: initProducerRow, 23: epochsRow, 32: describeConfigsRow, 33: alterConfigsRow, 34: moveReplicasRow, 35: logDirsRow, 37: createPartitionsRow,
-	8: offsetCommitRow, 9: offsetFetchRow, 10: findCoordinatorRow, 11: joinGroupRow, 12: heartbeatRow, 13: leaveGroupRow, 14: syncGroupRow, 15: describeGroupsRow, 16: listGroupsRow,
-	28: txnOffsetCommitRow, 42: deleteGroupsRow, 47: offsetDeleteRow, 68: consumerHeartbeatRow, 69: consumerDescribeRow,
-	27: writeMarkersRow, 43: electRow, 45: reassignRow, 46: reassignmentsRow,
-	44: incrementalRow, 55: quorumRow, 57: featuresRow, 60: clusterRow, 61: producersRow, 64: unregisterRow, 74: configResourcesRow, 75: topicPartitionsRow,
-	29: describeACLsRow, 30: createACLsRow, 31: deleteACLsRow, 48: describeQuotasRow, 49: alterQuotasRow, 50: describeCredentialsRow, 51: alterCredentialsRow,
-	76: shareHeartbeatRow, 77: shareDescribeRow, 90: describeShareOffsetsRow, 91: alterShareOffsetsRow, 92: deleteShareOffsetsRow, 94: unregisterControllerRow,
-	88: streamsHeartbeatRow, 89: streamsDescribeRow,
-	17: saslHandshakeRow, 36: saslAuthenticateRow,
-	78: shareFetchRow, 79: shareAcknowledgeRow,
-	80: addVoterRow, 81: removeVoterRow,
+	24: addPartitionsRow,
+	25: addOffsetsRow,
+	26: endTxnRow,
+	65: describeTransactionsRow,
+	66: listTransactionsRow,
+	0:  produceRow,
+	1:  fetchRow,
+	2:  listOffsetsRow,
+	3:  metadataRow,
+	18: apiVersionsRow,
+	19: createTopicsRow,
+	20: deleteTopicsRow,
+	21: deleteRecordsRow,
+	22: initProducerRow,
+	23: epochsRow,
+	32: describeConfigsRow,
+	33: alterConfigsRow,
+	34: moveReplicasRow,
+	35: logDirsRow,
+	37: createPartitionsRow,
+	8:  offsetCommitRow,
+	9:  offsetFetchRow,
+	10: findCoordinatorRow,
+	11: joinGroupRow,
+	12: heartbeatRow,
+	13: leaveGroupRow,
+	14: syncGroupRow,
+	15: describeGroupsRow,
+	16: listGroupsRow,
+	28: txnOffsetCommitRow,
+	42: deleteGroupsRow,
+	47: offsetDeleteRow,
+	68: consumerHeartbeatRow,
+	69: consumerDescribeRow,
+	27: writeMarkersRow,
+	43: electRow,
+	45: reassignRow,
+	46: reassignmentsRow,
+	44: incrementalRow,
+	55: quorumRow,
+	57: featuresRow,
+	60: clusterRow,
+	61: producersRow,
+	64: unregisterRow,
+	74: configResourcesRow,
+	75: topicPartitionsRow,
+	29: describeACLsRow,
+	30: createACLsRow,
+	31: deleteACLsRow,
+	48: describeQuotasRow,
+	49: alterQuotasRow,
+	50: describeCredentialsRow,
+	51: alterCredentialsRow,
+	76: shareHeartbeatRow,
+	77: shareDescribeRow,
+	90: describeShareOffsetsRow,
+	91: alterShareOffsetsRow,
+	92: deleteShareOffsetsRow,
+	94: unregisterControllerRow,
+	88: streamsHeartbeatRow,
+	89: streamsDescribeRow,
+	17: saslHandshakeRow,
+	36: saslAuthenticateRow,
+	78: shareFetchRow,
+	79: shareAcknowledgeRow,
+	80: addVoterRow,
+	81: removeVoterRow,
 }
 
 // walkDiffers names answers that are not Apache Kafka's: a pattern over "API
@@ -373,16 +427,24 @@ func anyDirectory(_ *world, resp kmsg.Response) {
 }
 
 var logDirsRow = walkRow{scenarios: []scenario{
-	{name: "of a partition", mean: anyDirectory, ask: func(w *world, _ int16) kmsg.Request {
-		name, _ := w.topic()
-		req := kmsg.NewPtrDescribeLogDirsRequest()
-		req.Topics = []kmsg.DescribeLogDirsRequestTopic{{Topic: name, Partitions: []int32{1, 7}}}
-		return req
-	}},
-	{name: "of all", mean: anyDirectory, ask: func(w *world, _ int16) kmsg.Request {
-		w.topic()
-		return kmsg.NewPtrDescribeLogDirsRequest()
-	}},
+	{
+		name: "of a partition",
+		mean: anyDirectory,
+		ask: func(w *world, _ int16) kmsg.Request {
+			name, _ := w.topic()
+			req := kmsg.NewPtrDescribeLogDirsRequest()
+			req.Topics = []kmsg.DescribeLogDirsRequestTopic{{Topic: name, Partitions: []int32{1, 7}}}
+			return req
+		},
+	},
+	{
+		name: "of all",
+		mean: anyDirectory,
+		ask: func(w *world, _ int16) kmsg.Request {
+			w.topic()
+			return kmsg.NewPtrDescribeLogDirsRequest()
+		},
+	},
 }}
 
 func quorumOf(topic string, partition int32) func(*world, int16) kmsg.Request {

@@ -45,11 +45,15 @@ func (w *world) ongoingTxn() walkTxn {
 
 func (w walkTxn) adding(partitions ...int32) *kmsg.AddPartitionsToTxnRequest {
 	return &kmsg.AddPartitionsToTxnRequest{
-		TransactionalID: w.id, ProducerID: w.producer, ProducerEpoch: w.epoch,
-		Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: w.topic, Partitions: partitions}},
+		TransactionalID: w.id,
+		ProducerID:      w.producer,
+		ProducerEpoch:   w.epoch,
+		Topics:          []kmsg.AddPartitionsToTxnRequestTopic{{Topic: w.topic, Partitions: partitions}},
 		Transactions: []kmsg.AddPartitionsToTxnRequestTransaction{{
-			TransactionalID: w.id, ProducerID: w.producer, ProducerEpoch: w.epoch,
-			Topics: []kmsg.AddPartitionsToTxnRequestTransactionTopic{{Topic: w.topic, Partitions: partitions}},
+			TransactionalID: w.id,
+			ProducerID:      w.producer,
+			ProducerEpoch:   w.epoch,
+			Topics:          []kmsg.AddPartitionsToTxnRequestTransactionTopic{{Topic: w.topic, Partitions: partitions}},
 		}},
 	}
 }
@@ -65,8 +69,11 @@ func comparableTxn(d *kmsg.DescribeTransactionsResponseTransactionState) {
 // onTxn is a scenario about an ongoing transaction. It also observes the next state.
 func onTxn(name string, from, to int16, request func(walkTxn) kmsg.Request) scenario {
 	return scenario{
-		name: name, from: from, to: to, alone: true,
-		ask: func(w *world, _ int16) kmsg.Request { return request(w.ongoingTxn()) },
+		name:  name,
+		from:  from,
+		to:    to,
+		alone: true,
+		ask:   func(w *world, _ int16) kmsg.Request { return request(w.ongoingTxn()) },
 		mean: func(_ *world, resp kmsg.Response) {
 			switch r := resp.(type) {
 			case *kmsg.EndTxnResponse:

@@ -198,7 +198,11 @@ func oneForm(_ *world, resp kmsg.Response) {
 			out := kmsg.OffsetFetchResponseTopic{Topic: t.Topic}
 			for _, p := range t.Partitions {
 				out.Partitions = append(out.Partitions, kmsg.OffsetFetchResponseTopicPartition{
-					Partition: p.Partition, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: p.Metadata, ErrorCode: p.ErrorCode,
+					Partition:   p.Partition,
+					Offset:      p.Offset,
+					LeaderEpoch: p.LeaderEpoch,
+					Metadata:    p.Metadata,
+					ErrorCode:   p.ErrorCode,
 				})
 			}
 			r.Topics = append(r.Topics, out)

@@ -64,7 +64,9 @@ func newTxnSender(t *testing.T, c *kit.Raw) txnSender {
 
 func (s txnSender) request(version int16, sequence int32, transactional bool) *kmsg.ProduceRequest {
 	b := recordbatch.NewBuilder(recordbatch.Options{Transactional: transactional, Producer: &recordbatch.Producer{
-		ID: cluster.ProducerID(s.producer), Epoch: cluster.ProducerEpoch(s.epoch), BaseSequence: sequence,
+		ID:           cluster.ProducerID(s.producer),
+		Epoch:        cluster.ProducerEpoch(s.epoch),
+		BaseSequence: sequence,
 	}})
 	b.Add(time.Now().UnixMilli(), nil, []byte("v"))
 	req := kit.Produce(version, s.name, 0, b.Build())
@@ -98,8 +100,11 @@ func TestProduceIsVerifiedWithTheCoordinator(t *testing.T) {
 	same(t, kerr.InvalidTxnState, s.send(10, 0))
 	same(t, kerr.TransactionAbortable, s.send(11, 0))
 	s.c.Call(&kmsg.AddPartitionsToTxnRequest{
-		Version: 3, TransactionalID: s.name, ProducerID: s.producer, ProducerEpoch: s.epoch,
-		Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: s.name, Partitions: []int32{0}}},
+		Version:         3,
+		TransactionalID: s.name,
+		ProducerID:      s.producer,
+		ProducerEpoch:   s.epoch,
+		Topics:          []kmsg.AddPartitionsToTxnRequestTopic{{Topic: s.name, Partitions: []int32{0}}},
 	})
 	nameless := s.request(11, 0, true)
 	nameless.TransactionID = nil

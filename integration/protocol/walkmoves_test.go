@@ -10,9 +10,13 @@ import (
 func electionsOf(kind int8) func(*world, int16) kmsg.Request {
 	return func(w *world, _ int16) kmsg.Request {
 		name, _ := w.topic()
-		return &kmsg.ElectLeadersRequest{ElectionType: kind, TimeoutMillis: 20_000, Topics: []kmsg.ElectLeadersRequestTopic{
-			{Topic: name, Partitions: []int32{1, 7, -1}}, {Topic: w.name(), Partitions: []int32{0}},
-		}}
+		return &kmsg.ElectLeadersRequest{
+			ElectionType:  kind,
+			TimeoutMillis: 20_000,
+			Topics: []kmsg.ElectLeadersRequestTopic{
+				{Topic: name, Partitions: []int32{1, 7, -1}}, {Topic: w.name(), Partitions: []int32{0}},
+			},
+		}
 	}
 }
 
@@ -37,9 +41,13 @@ func moveTo(replicas []int32, resize bool) func(*world, int16) kmsg.Request {
 	return func(w *world, _ int16) kmsg.Request {
 		name, _ := w.topic()
 		partitions := []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Partition: 1, Replicas: replicas}, {Partition: 7, Replicas: replicas}}
-		return &kmsg.AlterPartitionAssignmentsRequest{TimeoutMillis: 20_000, AllowReplicationFactorChange: resize, Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{
-			{Topic: name, Partitions: partitions}, {Topic: w.name(), Partitions: partitions},
-		}}
+		return &kmsg.AlterPartitionAssignmentsRequest{
+			TimeoutMillis:                20_000,
+			AllowReplicationFactorChange: resize,
+			Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{
+				{Topic: name, Partitions: partitions}, {Topic: w.name(), Partitions: partitions},
+			},
+		}
 	}
 }
 

@@ -31,7 +31,9 @@ func (w *world) queue() *walkQueue {
 	name, id := w.topic()
 	q.topic = id
 	altered := ask[*kmsg.IncrementalAlterConfigsResponse](w.c, &kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
-		ResourceType: 32, ResourceName: q.group, Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "share.auto.offset.reset", Value: new("earliest")}},
+		ResourceType: 32,
+		ResourceName: q.group,
+		Configs:      []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "share.auto.offset.reset", Value: new("earliest")}},
 	}}})
 	same(w.t, nil, altered.Resources[0].ErrorCode)
 	beat := &kmsg.ShareGroupHeartbeatRequest{Version: 1, GroupID: q.group, MemberID: queueMember, SubscribedTopicNames: []string{name}}
@@ -51,8 +53,16 @@ func (w *world) queue() *walkQueue {
 func (q *walkQueue) fetching(acks ...shareAcks) *kmsg.ShareFetchRequest {
 	q.epoch++
 	return &kmsg.ShareFetchRequest{
-		Version: 2, GroupID: &q.group, MemberID: new(queueMember), ShareSessionEpoch: q.epoch - 1, MaxWaitMillis: 200, MinBytes: 1, MaxBytes: 1 << 20, MaxRecords: 2, BatchSize: 2,
-		Topics: []kmsg.ShareFetchRequestTopic{{TopicID: q.topic, Partitions: []kmsg.ShareFetchRequestTopicPartition{{Partition: 1, AcknowledgementBatches: acks}}}},
+		Version:           2,
+		GroupID:           &q.group,
+		MemberID:          new(queueMember),
+		ShareSessionEpoch: q.epoch - 1,
+		MaxWaitMillis:     200,
+		MinBytes:          1,
+		MaxBytes:          1 << 20,
+		MaxRecords:        2,
+		BatchSize:         2,
+		Topics:            []kmsg.ShareFetchRequestTopic{{TopicID: q.topic, Partitions: []kmsg.ShareFetchRequestTopicPartition{{Partition: 1, AcknowledgementBatches: acks}}}},
 	}
 }
 
@@ -64,8 +74,11 @@ func acknowledging(f *kmsg.ShareFetchRequest) *kmsg.ShareAcknowledgeRequest {
 		p.AcknowledgementBatches = append(p.AcknowledgementBatches, kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch(b))
 	}
 	return &kmsg.ShareAcknowledgeRequest{
-		GroupID: f.GroupID, MemberID: f.MemberID, ShareSessionEpoch: f.ShareSessionEpoch, IsRenewAck: f.IsRenewAck,
-		Topics: []kmsg.ShareAcknowledgeRequestTopic{{TopicID: f.Topics[0].TopicID, Partitions: []kmsg.ShareAcknowledgeRequestTopicPartition{p}}},
+		GroupID:           f.GroupID,
+		MemberID:          f.MemberID,
+		ShareSessionEpoch: f.ShareSessionEpoch,
+		IsRenewAck:        f.IsRenewAck,
+		Topics:            []kmsg.ShareAcknowledgeRequestTopic{{TopicID: f.Topics[0].TopicID, Partitions: []kmsg.ShareAcknowledgeRequestTopicPartition{p}}},
 	}
 }
 
@@ -98,13 +111,18 @@ var acknowledgementCases = []queueCase{
 
 func queueRow(as func(*kmsg.ShareFetchRequest) kmsg.Request, cases ...queueCase) (row walkRow) {
 	for _, c := range append(cases, acknowledgementCases...) {
-		row.scenarios = append(row.scenarios, scenario{name: c.name, from: c.from, mean: readableShares, ask: func(w *world, _ int16) kmsg.Request {
-			req := w.queue().fetching(c.acks...)
-			if c.change != nil {
-				c.change(req)
-			}
-			return as(req)
-		}})
+		row.scenarios = append(row.scenarios, scenario{
+			name: c.name,
+			from: c.from,
+			mean: readableShares,
+			ask: func(w *world, _ int16) kmsg.Request {
+				req := w.queue().fetching(c.acks...)
+				if c.change != nil {
+					c.change(req)
+				}
+				return as(req)
+			},
+		})
 	}
 	return row
 }
@@ -124,9 +142,13 @@ func readableShares(w *world, resp kmsg.Response) {
 var shareFetchRow = queueRow(func(r *kmsg.ShareFetchRequest) kmsg.Request { return r },
 	queueCase{name: "exactly so many", from: 2, change: func(r *kmsg.ShareFetchRequest) { r.ShareAcquireMode = 1 }},
 	queueCase{name: "a renewal that fetches", from: 2, change: func(r *kmsg.ShareFetchRequest) { r.IsRenewAck = true }},
-	queueCase{name: "forgotten", acks: acceptAll, change: func(r *kmsg.ShareFetchRequest) {
-		r.ForgottenTopicsData = []kmsg.ShareFetchRequestForgottenTopicsData{{TopicID: r.Topics[0].TopicID, Partitions: []int32{1}}}
-	}},
+	queueCase{
+		name: "forgotten",
+		acks: acceptAll,
+		change: func(r *kmsg.ShareFetchRequest) {
+			r.ForgottenTopicsData = []kmsg.ShareFetchRequestForgottenTopicsData{{TopicID: r.Topics[0].TopicID, Partitions: []int32{1}}}
+		},
+	},
 )
 
 var shareAcknowledgeRow = queueRow(func(r *kmsg.ShareFetchRequest) kmsg.Request { return acknowledging(r) })

@@ -96,8 +96,13 @@ func grantWalkRights(t *testing.T, admin *kit.Raw) {
 		}
 		for _, op := range operations {
 			req.Creations = append(req.Creations, kmsg.CreateACLsRequestCreation{
-				ResourceType: resource, ResourceName: name, ResourcePatternType: pattern, Principal: "User:ANONYMOUS", Host: host,
-				Operation: op, PermissionType: kmsg.ACLPermissionTypeAllow,
+				ResourceType:        resource,
+				ResourceName:        name,
+				ResourcePatternType: pattern,
+				Principal:           "User:ANONYMOUS",
+				Host:                host,
+				Operation:           op,
+				PermissionType:      kmsg.ACLPermissionTypeAllow,
 			})
 		}
 	}
@@ -173,14 +178,49 @@ func (w rightsWorld) fill(v reflect.Value, item string) {
 	v.Addr().MethodByName("Default").Call(nil)
 	own := cmp.Or(item, w.subject)
 	values := map[string]any{
-		"Topic": own, "Group": own, "GroupID": own, "TransactionalID": own, "CoordinatorKey": own, "ResourceName": own, "MemberID": "member", "Name": "name",
-		"ProtocolType": "consumer", "Protocol": "range", "Type": "user", "Dir": "/absent", "Acks": 1, "Records": records("v"),
-		"TimeoutMillis": 1000, "TransactionTimeoutMillis": 10_000, "ValidateOnly": true, "NumPartitions": 1, "ReplicationFactor": 1, "Count": 2,
-		"ResourceType": 2, "ResourcePatternType": 3, "Operation": 3, "PermissionType": 3, "Principal": "User:other", "Host": "*",
-		"BrokerID": 99, "ControllerID": 99, "VoterID": 99, "ResponsePartitionLimit": 100, "Feature": "absent", "UpgradeType": 1, "MaxVersionLevel": 1, "Mechanism": 1,
-		"AllowAutoTopicCreation": w.subject == "shut", "CoordinatorType": w.version % 2, "SessionEpoch": -1, "ReplicaID": -1,
-		"IncludeAuthorizedOperations": true, "IncludeClusterAuthorizedOperations": true, "IncludeTopicAuthorizedOperations": true,
-		"ClientSoftwareName": "walk", "ClientSoftwareVersion": "1",
+		"Topic":                              own,
+		"Group":                              own,
+		"GroupID":                            own,
+		"TransactionalID":                    own,
+		"CoordinatorKey":                     own,
+		"ResourceName":                       own,
+		"MemberID":                           "member",
+		"Name":                               "name",
+		"ProtocolType":                       "consumer",
+		"Protocol":                           "range",
+		"Type":                               "user",
+		"Dir":                                "/absent",
+		"Acks":                               1,
+		"Records":                            records("v"),
+		"TimeoutMillis":                      1000,
+		"TransactionTimeoutMillis":           10_000,
+		"ValidateOnly":                       true,
+		"NumPartitions":                      1,
+		"ReplicationFactor":                  1,
+		"Count":                              2,
+		"ResourceType":                       2,
+		"ResourcePatternType":                3,
+		"Operation":                          3,
+		"PermissionType":                     3,
+		"Principal":                          "User:other",
+		"Host":                               "*",
+		"BrokerID":                           99,
+		"ControllerID":                       99,
+		"VoterID":                            99,
+		"ResponsePartitionLimit":             100,
+		"Feature":                            "absent",
+		"UpgradeType":                        1,
+		"MaxVersionLevel":                    1,
+		"Mechanism":                          1,
+		"AllowAutoTopicCreation":             w.subject == "shut",
+		"CoordinatorType":                    w.version % 2,
+		"SessionEpoch":                       -1,
+		"ReplicaID":                          -1,
+		"IncludeAuthorizedOperations":        true,
+		"IncludeClusterAuthorizedOperations": true,
+		"IncludeTopicAuthorizedOperations":   true,
+		"ClientSoftwareName":                 "walk",
+		"ClientSoftwareVersion":              "1",
 	}
 	if w.key == 78 || w.key == 79 { // ShareFetch opens the session in which ShareAcknowledge goes on
 		values["GroupID"], values["ShareSessionEpoch"] = own, (w.key-78)*w.version

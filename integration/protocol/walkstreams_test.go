@@ -19,7 +19,9 @@ func streamsJoin(w *world, internalTopicsExist bool) *streamsBeat {
 	right, _ := w.topic()
 	id := w.group()
 	set := &kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
-		ResourceType: 32, ResourceName: id, Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
+		ResourceType: 32,
+		ResourceName: id,
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
 			{Name: "streams.initial.rebalance.delay.ms", Value: new("0")},
 			{Name: "streams.assignment.interval.ms", Value: new("0")},
 			{Name: "streams.num.standby.replicas", Value: new("1")},
@@ -41,16 +43,29 @@ func streamsJoin(w *world, internalTopicsExist bool) *streamsBeat {
 	}
 	repartition, changelog, none := internal(), internal(), []kmsg.TaskIDs{}
 	return &streamsBeat{
-		Version: 1, Group: id, MemberID: "member", InstanceID: new("instance"), RackID: new("rack"), RebalanceTimeoutMillis: 45_000, ProcessID: new("process"),
-		EndpointInformationEpoch: -1, UserEndpoint: &kmsg.StreamsGroupHeartbeatRequestUserEndpoint{Host: "app", Port: 80},
-		ClientTags:  []kmsg.StreamsGroupHeartbeatRequestClientTag{{Key: "zone", Value: "a"}},
-		TaskOffsets: []kmsg.TaskOffset{{SubtopologyID: "1", Partition: 1, Offset: 5}}, TaskEndOffsets: []kmsg.TaskOffset{{SubtopologyID: "1", Partition: 1, Offset: 7}},
-		ActiveTasks: none, StandbyTasks: none, WarmupTasks: none,
+		Version:                  1,
+		Group:                    id,
+		MemberID:                 "member",
+		InstanceID:               new("instance"),
+		RackID:                   new("rack"),
+		RebalanceTimeoutMillis:   45_000,
+		ProcessID:                new("process"),
+		EndpointInformationEpoch: -1,
+		UserEndpoint:             &kmsg.StreamsGroupHeartbeatRequestUserEndpoint{Host: "app", Port: 80},
+		ClientTags:               []kmsg.StreamsGroupHeartbeatRequestClientTag{{Key: "zone", Value: "a"}},
+		TaskOffsets:              []kmsg.TaskOffset{{SubtopologyID: "1", Partition: 1, Offset: 5}},
+		TaskEndOffsets:           []kmsg.TaskOffset{{SubtopologyID: "1", Partition: 1, Offset: 7}},
+		ActiveTasks:              none,
+		StandbyTasks:             none,
+		WarmupTasks:              none,
 		Topology: &kmsg.StreamsGroupHeartbeatRequestTopology{Epoch: 2, Subtopologies: []subtopology{
 			{SubtopologyID: "0", SourceTopics: []string{left}, RepartitionSinkTopics: []string{repartition[0].Topic}},
 			{
-				SubtopologyID: "1", SourceTopics: []string{right}, RepartitionSourceTopics: repartition, StateChangelogTopics: changelog,
-				CopartitionGroups: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopologyCopartitionGroup{{SourceTopics: []int16{0}, RepartitionSourceTopics: []int16{0}}},
+				SubtopologyID:           "1",
+				SourceTopics:            []string{right},
+				RepartitionSourceTopics: repartition,
+				StateChangelogTopics:    changelog,
+				CopartitionGroups:       []kmsg.StreamsGroupHeartbeatRequestTopologySubtopologyCopartitionGroup{{SourceTopics: []int16{0}, RepartitionSourceTopics: []int16{0}}},
 			},
 		}},
 	}

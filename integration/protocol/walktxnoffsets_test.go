@@ -16,10 +16,15 @@ type txnOffsets = kmsg.TxnOffsetCommitRequest
 func offering(add bool, change func(*world, *txnOffsets)) func(*world, int16) kmsg.Request {
 	return func(w *world, version int16) kmsg.Request {
 		topic, tid := w.topic()
-		req := &txnOffsets{Group: w.group(), TransactionalID: w.name(), Generation: -1, Topics: []kmsg.TxnOffsetCommitRequestTopic{{
-			Topic: topic, TopicID: tid,
-			Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Partition: 1, Offset: 3, LeaderEpoch: 5, Metadata: new("said")}},
-		}}}
+		req := &txnOffsets{
+			Group:           w.group(),
+			TransactionalID: w.name(),
+			Generation:      -1,
+			Topics: []kmsg.TxnOffsetCommitRequestTopic{{
+				Topic: topic, TopicID: tid,
+				Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Partition: 1, Offset: 3, LeaderEpoch: 5, Metadata: new("said")}},
+			}},
+		}
 		kit.Eventually(w.t, 30*time.Second, "the producer has an epoch above 0", func() bool {
 			w.c.Call(&kmsg.FindCoordinatorRequest{Version: 4, CoordinatorType: 1, CoordinatorKeys: []string{req.TransactionalID}})
 			init := &kmsg.InitProducerIDRequest{TransactionalID: &req.TransactionalID, TransactionTimeoutMillis: 60_000}
@@ -30,7 +35,10 @@ func offering(add bool, change func(*world, *txnOffsets)) func(*world, int16) km
 		})
 		if add && version < 5 {
 			same(w.t, nil, ask[*kmsg.AddOffsetsToTxnResponse](w.c, &kmsg.AddOffsetsToTxnRequest{
-				TransactionalID: req.TransactionalID, ProducerID: req.ProducerID, ProducerEpoch: req.ProducerEpoch, Group: req.Group,
+				TransactionalID: req.TransactionalID,
+				ProducerID:      req.ProducerID,
+				ProducerEpoch:   req.ProducerEpoch,
+				Group:           req.Group,
 			}).ErrorCode)
 		}
 		change(w, req)
@@ -51,8 +59,12 @@ func offeringInClassic(change func(*txnOffsets)) func(*world, int16) kmsg.Reques
 func offeringInConsumer(change func(*txnOffsets)) func(*world, int16) kmsg.Request {
 	return offering(true, func(w *world, r *txnOffsets) {
 		joined := ask[*kmsg.ConsumerGroupHeartbeatResponse](w.c, &kmsg.ConsumerGroupHeartbeatRequest{
-			Version: 1, Group: r.Group, MemberID: "member", RebalanceTimeoutMillis: 30_000,
-			SubscribedTopicNames: []string{r.Topics[0].Topic}, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
+			Version:                1,
+			Group:                  r.Group,
+			MemberID:               "member",
+			RebalanceTimeoutMillis: 30_000,
+			SubscribedTopicNames:   []string{r.Topics[0].Topic},
+			Topics:                 []kmsg.ConsumerGroupHeartbeatRequestTopic{},
 		})
 		same(w.t, nil, joined.ErrorCode)
 		r.MemberID, r.Generation = "member", joined.MemberEpoch
@@ -63,7 +75,10 @@ func offeringInConsumer(change func(*txnOffsets)) func(*world, int16) kmsg.Reque
 // offered returns the group's offsets, and the outcome of a fetch with require_stable.
 func offered(w *world) any {
 	p := ask[*kmsg.OffsetFetchResponse](w.c, &kmsg.OffsetFetchRequest{
-		Version: 7, Group: w.groupName(), RequireStable: true, Topics: []kmsg.OffsetFetchRequestTopic{{Topic: w.names[0], Partitions: []int32{1}}},
+		Version:       7,
+		Group:         w.groupName(),
+		RequireStable: true,
+		Topics:        []kmsg.OffsetFetchRequestTopic{{Topic: w.names[0], Partitions: []int32{1}}},
 	}).Topics[0].Partitions[0]
 	return []any{committed(w), p.Offset, p.ErrorCode}
 }

@@ -37,9 +37,14 @@ func startSite(t *testing.T, brokers int, set map[string]string) *site {
 
 func shortIntervals(set map[string]string) map[string]string {
 	all := map[string]string{
-		"remote.manifest.interval.ms": "500", "remote.log.manager.task.interval.ms": "200", "remote.object.delete.delay.ms": "0",
-		"log.retention.check.interval.ms": "200", "log.cleaner.backoff.ms": "200", "log.initial.task.delay.ms": "0",
-		"offsets.topic.num.partitions": "3", "transaction.state.log.num.partitions": "1",
+		"remote.manifest.interval.ms":          "500",
+		"remote.log.manager.task.interval.ms":  "200",
+		"remote.object.delete.delay.ms":        "0",
+		"log.retention.check.interval.ms":      "200",
+		"log.cleaner.backoff.ms":               "200",
+		"log.initial.task.delay.ms":            "0",
+		"offsets.topic.num.partitions":         "3",
+		"transaction.state.log.num.partitions": "1",
 	}
 	maps.Copy(all, set)
 	return all

@@ -52,8 +52,15 @@ func makeStore(t *testing.T, store objstore.Store, partitions int32, objects clu
 		builder.Add(time.Now().UnixMilli(), nil, []byte("last"))
 		batch := builder.Build()
 		last, err := segmentobject.Build(t.Context(), segmentobject.Source{
-			TopicName: "t", Topic: s.topic, Partition: n, Base: objects - 1, End: objects, Created: time.Now(),
-			Batches: bytes.NewReader(batch), Bytes: int64(len(batch)), Epochs: []leaderepoch.Entry{{}},
+			TopicName: "t",
+			Topic:     s.topic,
+			Partition: n,
+			Base:      objects - 1,
+			End:       objects,
+			Created:   time.Now(),
+			Batches:   bytes.NewReader(batch),
+			Bytes:     int64(len(batch)),
+			Epochs:    []leaderepoch.Entry{{}},
 		})
 		require.NoError(t, err)
 		body, err := io.ReadAll(io.NewSectionReader(last, 0, last.Size()))
@@ -102,7 +109,10 @@ func TestInterruptedRecoveryContinues(t *testing.T) {
 	rights, err := access.Tables{}.Apply([]access.Row{access.Quota{Entity: access.Entity{User: access.NameOf("alice")}, Key: access.ProducerByteRate, Value: 1e6}.Row()})
 	require.NoError(t, err)
 	data, err := backup.Encode(&backup.Snapshot{
-		CreatedMs: 2, NextProducerID: 5000, Access: rights.Export(), BrokerConfigs: map[string]string{"log.segment.bytes": "7654321"},
+		CreatedMs:      2,
+		NextProducerID: 5000,
+		Access:         rights.Export(),
+		BrokerConfigs:  map[string]string{"log.segment.bytes": "7654321"},
 		Topics: []backup.Topic{
 			{ID: id, Name: "t", Partitions: 2, Replication: 3, TieredByDefault: true, Inherited: map[string]string{"retention.ms": "-1", "cleanup.policy": "delete"}},
 			{ID: backup.TopicID(cluster.NewTopicID()), Name: "local", Partitions: 1, Replication: 3},
@@ -196,8 +206,11 @@ func TestPlanBehindADistantStoreTakesSeconds(t *testing.T) {
 		defer func() { _ = store.Close() }()
 		service := recovery.NewService(recovery.ServiceConfig{
 			ReplicaLimit: func() int { return 0 },
-			Store:        store, Ownership: location.NewOwnership(location.OwnershipConfig{Store: store}), Metadata: emptyCluster{},
-			CatchUp: func(context.Context) error { return nil }, Now: time.Now,
+			Store:        store,
+			Ownership:    location.NewOwnership(location.OwnershipConfig{Store: store}),
+			Metadata:     emptyCluster{},
+			CatchUp:      func(context.Context) error { return nil },
+			Now:          time.Now,
 		})
 		defer service.Close()
 		began, run := time.Now(), recovery.Progress{State: recovery.Running}

@@ -242,13 +242,18 @@ func writeShareGroup(c *sampleCluster) {
 	})
 	counts, topic, leader := c.acquire()
 	require.Len(c.t, counts, 5)
-	req := &kmsg.ShareAcknowledgeRequest{GroupID: new("workers"), MemberID: new("worker"), ShareSessionEpoch: -1, Topics: []kmsg.ShareAcknowledgeRequestTopic{{
-		TopicID: topic, Partitions: []kmsg.ShareAcknowledgeRequestTopicPartition{{
-			AcknowledgementBatches: []kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch{
-				{LastOffset: 4, AcknowledgeTypes: []int8{accept, release, accept, reject, release}},
-			},
+	req := &kmsg.ShareAcknowledgeRequest{
+		GroupID:           new("workers"),
+		MemberID:          new("worker"),
+		ShareSessionEpoch: -1,
+		Topics: []kmsg.ShareAcknowledgeRequestTopic{{
+			TopicID: topic, Partitions: []kmsg.ShareAcknowledgeRequestTopicPartition{{
+				AcknowledgementBatches: []kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch{
+					{LastOffset: 4, AcknowledgeTypes: []int8{accept, release, accept, reject, release}},
+				},
+			}},
 		}},
-	}}}
+	}
 	resp, err := req.RequestWith(c.t.Context(), leader)
 	require.NoError(c.t, err)
 	require.Zero(c.t, resp.ErrorCode)
@@ -266,8 +271,14 @@ func (c *sampleCluster) acquire() (counts map[int64]int16, topic kadm.TopicID, l
 	require.NoError(c.t, err)
 	counts, topic = map[int64]int16{}, topics["jobs"].ID
 	cl, req := c.Client(), &kmsg.ShareFetchRequest{
-		GroupID: new("workers"), MemberID: new("worker"), MaxWaitMillis: 5000, MinBytes: 1, MaxBytes: 1 << 20, MaxRecords: 10, BatchSize: 10,
-		Topics: []kmsg.ShareFetchRequestTopic{{TopicID: topic, Partitions: []kmsg.ShareFetchRequestTopicPartition{{}}}},
+		GroupID:       new("workers"),
+		MemberID:      new("worker"),
+		MaxWaitMillis: 5000,
+		MinBytes:      1,
+		MaxBytes:      1 << 20,
+		MaxRecords:    10,
+		BatchSize:     10,
+		Topics:        []kmsg.ShareFetchRequestTopic{{TopicID: topic, Partitions: []kmsg.ShareFetchRequestTopicPartition{{}}}},
 	}
 	c.await("records are acquired", func() bool {
 		leader = cl.Broker(int(c.Leader("jobs", 0)))
@@ -293,7 +304,13 @@ func (c *sampleCluster) coordinator(group string) *kgo.Broker {
 func writeStreamsGroup(c *sampleCluster) {
 	none := []kmsg.TaskIDs{}
 	req := &kmsg.StreamsGroupHeartbeatRequest{
-		Group: "app", MemberID: "instance", ProcessID: new("process"), RebalanceTimeoutMillis: 60000, ActiveTasks: none, StandbyTasks: none, WarmupTasks: none,
+		Group:                  "app",
+		MemberID:               "instance",
+		ProcessID:              new("process"),
+		RebalanceTimeoutMillis: 60000,
+		ActiveTasks:            none,
+		StandbyTasks:           none,
+		WarmupTasks:            none,
 		Topology: &kmsg.StreamsGroupHeartbeatRequestTopology{
 			Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{{SubtopologyID: "0", SourceTopics: []string{"local"}}},
 		},

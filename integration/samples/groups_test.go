@@ -46,7 +46,11 @@ func fillKeys(t *testing.T, s *kit.Server) {
 	adm := kadm.NewClient(client(t, s.Addr))
 	for topic, policy := range map[string]string{"compacted": "compact", "both": "compact,delete"} {
 		configs := map[string]string{
-			"cleanup.policy": policy, "retention.ms": "-1", "internal.segment.bytes": "3000", "min.cleanable.dirty.ratio": "0.01", "index.interval.bytes": "500",
+			"cleanup.policy":            policy,
+			"retention.ms":              "-1",
+			"internal.segment.bytes":    "3000",
+			"min.cleanable.dirty.ratio": "0.01",
+			"index.interval.bytes":      "500",
 		}
 		values := map[string]*string{}
 		for name, value := range configs {
@@ -62,7 +66,10 @@ func fillKeys(t *testing.T, s *kit.Server) {
 			cl := client(t, s.Addr, opts...)
 			for i := range 200 {
 				r := &kgo.Record{
-					Topic: topic, Partition: int32(i % 2), Key: fmt.Append(nil, "key ", i*7%30), Value: fmt.Append(nil, "value ", c, " ", i),
+					Topic:     topic,
+					Partition: int32(i % 2),
+					Key:       fmt.Append(nil, "key ", i*7%30),
+					Value:     fmt.Append(nil, "value ", c, " ", i),
 					Timestamp: time.UnixMilli(1_790_000_000_000 + int64(200*c+i)),
 				}
 				switch {

@@ -31,7 +31,9 @@ func catalogSize() (partitions, each int) {
 // metadataNode opens the metadata plane in a folder.
 func metadataNode(t *testing.T, dir string) *node.Node {
 	broker, _, err := config.ParseBroker(map[string]string{
-		"node.id": "1", "metadata.log.dir": dir, "log.dirs": dir + "-logs",
+		"node.id":                   "1",
+		"metadata.log.dir":          dir,
+		"log.dirs":                  dir + "-logs",
 		"broker.session.timeout.ms": "3600000", // the test sends no heartbeats
 	})
 	require.NoError(t, err)
@@ -80,7 +82,10 @@ func TestCatalogOfManySegments(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "metadata")
 	n := metadataNode(t, dir)
 	reg := submit[request.BrokerRegistered](t, n, request.RegisterBroker{
-		Broker: 1, Incarnation: cluster.NewIncarnationID(), Features: image.SupportedFeatures(), LogDirs: []cluster.DirectoryID{{7}},
+		Broker:        1,
+		Incarnation:   cluster.NewIncarnationID(),
+		Features:      image.SupportedFeatures(),
+		LogDirs:       []cluster.DirectoryID{{7}},
 		Listeners:     []request.Listener{{Name: "PLAINTEXT", Host: "localhost", Port: 9092, Security: "PLAINTEXT"}},
 		PreviousEpoch: cluster.NoBrokerEpoch,
 	})
@@ -173,8 +178,17 @@ func publish(n *node.Node, tp cluster.TopicPartition, segments int) error {
 			return err
 		}
 		object := request.ObjectSummary{
-			ObjectBytes: 5000, SegmentBytes: 4000, IndexPosition: 4000, IndexBytes: 900, FooterBytes: 100,
-			MinTimestamp: int64(i), MaxTimestamp: int64(i), RecordCount: 10, FirstEpoch: p.LeaderEpoch, LastEpoch: p.LeaderEpoch, FormatVersion: 1,
+			ObjectBytes:   5000,
+			SegmentBytes:  4000,
+			IndexPosition: 4000,
+			IndexBytes:    900,
+			FooterBytes:   100,
+			MinTimestamp:  int64(i),
+			MaxTimestamp:  int64(i),
+			RecordCount:   10,
+			FirstEpoch:    p.LeaderEpoch,
+			LastEpoch:     p.LeaderEpoch,
+			FormatVersion: 1,
 		}
 		if _, err := n.Submit(ctx, request.PublishSegment{Partition: tp, LeaderEpoch: p.LeaderEpoch, ID: id, Object: object}); err != nil {
 			return err

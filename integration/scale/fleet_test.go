@@ -217,7 +217,11 @@ func (f *fleet) read(parts []partitionID) {
 			topic := kmsg.FetchRequestTopic{Topic: name}
 			for _, p := range numbers {
 				topic.Partitions = append(topic.Partitions, kmsg.FetchRequestTopicPartition{
-					Partition: p, FetchOffset: f.last[partitionID{name, p}], PartitionMaxBytes: 1 << 20, CurrentLeaderEpoch: -1, LogStartOffset: -1,
+					Partition:          p,
+					FetchOffset:        f.last[partitionID{name, p}],
+					PartitionMaxBytes:  1 << 20,
+					CurrentLeaderEpoch: -1,
+					LogStartOffset:     -1,
 				})
 			}
 			req.Topics = append(req.Topics, topic)

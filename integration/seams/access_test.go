@@ -161,8 +161,13 @@ func checkNamedACLs(w *world, plan *recovery.Plan, _ portrait) {
 // textOf returns an ACL in the form that a plan has.
 func textOf(a kadm.DescribedACL) string {
 	return access.ACL{
-		Resource: access.ResourceType(a.Type), Name: a.Name, Pattern: access.PatternType(a.Pattern),
-		Principal: a.Principal, Host: a.Host, Operation: access.Operation(a.Operation), Permission: access.Permission(a.Permission),
+		Resource:   access.ResourceType(a.Type),
+		Name:       a.Name,
+		Pattern:    access.PatternType(a.Pattern),
+		Principal:  a.Principal,
+		Host:       a.Host,
+		Operation:  access.Operation(a.Operation),
+		Permission: access.Permission(a.Permission),
 	}.String()
 }
 

@@ -159,8 +159,10 @@ func (c *cluster) requireReadOnly(topic string) {
 		produceRequest(c.newProducer(nil), topic, 0, time.Now(), record),
 		produceRequest(p, topic, 0, time.Now(), record),
 		&kmsg.AddPartitionsToTxnRequest{Transactions: []kmsg.AddPartitionsToTxnRequestTransaction{{
-			TransactionalID: *p.transaction, ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch,
-			Topics: []kmsg.AddPartitionsToTxnRequestTransactionTopic{{Topic: topic, Partitions: []int32{0}}},
+			TransactionalID: *p.transaction,
+			ProducerID:      p.ProducerID,
+			ProducerEpoch:   p.ProducerEpoch,
+			Topics:          []kmsg.AddPartitionsToTxnRequestTransactionTopic{{Topic: topic, Partitions: []int32{0}}},
 		}}},
 		&kmsg.WriteTxnMarkersRequest{Markers: []kmsg.WriteTxnMarkersRequestMarker{{Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: topic, Partitions: []int32{0}}}}}},
 		&kmsg.DeleteRecordsRequest{TimeoutMillis: 10000, Topics: []kmsg.DeleteRecordsRequestTopic{{Topic: topic, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: latest}}}}},

@@ -76,8 +76,14 @@ func (c *cluster) take(topic string, partition int32, spared uint64) (came map[s
 	const accept, release = 1, 2
 	id, leader := c.topics()[topic].ID, c.leader(topic, partition)
 	fetch := &kmsg.ShareFetchRequest{
-		GroupID: new(shareGroup), MemberID: new("courier"), MaxWaitMillis: 300, MinBytes: 1, MaxBytes: 1 << 20, MaxRecords: 500, BatchSize: 500,
-		Topics: []kmsg.ShareFetchRequestTopic{{TopicID: id, Partitions: []kmsg.ShareFetchRequestTopicPartition{{Partition: partition}}}},
+		GroupID:       new(shareGroup),
+		MemberID:      new("courier"),
+		MaxWaitMillis: 300,
+		MinBytes:      1,
+		MaxBytes:      1 << 20,
+		MaxRecords:    500,
+		BatchSize:     500,
+		Topics:        []kmsg.ShareFetchRequestTopic{{TopicID: id, Partitions: []kmsg.ShareFetchRequestTopicPartition{{Partition: partition}}}},
 	}
 	var acks []kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch
 	came = map[string]bool{}
@@ -100,9 +106,14 @@ func (c *cluster) take(topic string, partition int32, spared uint64) (came map[s
 		}
 		more = len(p.AcquiredRecords) > 0
 	}
-	last := &kmsg.ShareAcknowledgeRequest{GroupID: fetch.GroupID, MemberID: fetch.MemberID, ShareSessionEpoch: -1, Topics: []kmsg.ShareAcknowledgeRequestTopic{
-		{TopicID: id, Partitions: []kmsg.ShareAcknowledgeRequestTopicPartition{{Partition: partition, AcknowledgementBatches: acks}}},
-	}}
+	last := &kmsg.ShareAcknowledgeRequest{
+		GroupID:           fetch.GroupID,
+		MemberID:          fetch.MemberID,
+		ShareSessionEpoch: -1,
+		Topics: []kmsg.ShareAcknowledgeRequestTopic{
+			{TopicID: id, Partitions: []kmsg.ShareAcknowledgeRequestTopicPartition{{Partition: partition, AcknowledgementBatches: acks}}},
+		},
+	}
 	get(c, func() (*kmsg.ShareAcknowledgeResponse, error) { return last.RequestWith(ctx, leader) })
 	return came
 }

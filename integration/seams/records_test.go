@@ -35,8 +35,14 @@ func (c *cluster) produce(p producer, topic string, partition int32, now time.Ti
 func produceRequest(p producer, topic string, partition int32, now time.Time, records []kmsg.Record) *kmsg.ProduceRequest {
 	const lengthEnd, crcStart, crcEnd, transactional = 12, 17, 21, 0x10
 	batch := kmsg.RecordBatch{
-		Magic: 2, PartitionLeaderEpoch: -1, FirstTimestamp: now.UnixMilli(), MaxTimestamp: now.UnixMilli(),
-		NumRecords: int32(len(records)), LastOffsetDelta: int32(len(records) - 1), ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch,
+		Magic:                2,
+		PartitionLeaderEpoch: -1,
+		FirstTimestamp:       now.UnixMilli(),
+		MaxTimestamp:         now.UnixMilli(),
+		NumRecords:           int32(len(records)),
+		LastOffsetDelta:      int32(len(records) - 1),
+		ProducerID:           p.ProducerID,
+		ProducerEpoch:        p.ProducerEpoch,
 	}
 	if p.transaction != nil {
 		batch.Attributes = transactional
@@ -49,9 +55,13 @@ func produceRequest(p producer, topic string, partition int32, now time.Time, re
 	batch.Length = int32(len(batch.AppendTo(nil)) - lengthEnd)
 	bytes := batch.AppendTo(nil)
 	binary.BigEndian.PutUint32(bytes[crcStart:], crc32.Checksum(bytes[crcEnd:], crc32.MakeTable(crc32.Castagnoli)))
-	return &kmsg.ProduceRequest{TransactionID: p.transaction, Acks: -1, Topics: []kmsg.ProduceRequestTopic{
-		{Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: bytes}}},
-	}}
+	return &kmsg.ProduceRequest{
+		TransactionID: p.transaction,
+		Acks:          -1,
+		Topics: []kmsg.ProduceRequestTopic{
+			{Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: bytes}}},
+		},
+	}
 }
 
 // write sends a batch to each partition: values and tombstones of a few keys, and records
@@ -106,7 +116,11 @@ func transact(w *world) {
 		p := producers[c]
 		for _, req := range []kmsg.Request{
 			&kmsg.TxnOffsetCommitRequest{
-				TransactionalID: id, ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch, Group: group, Generation: -1,
+				TransactionalID: id,
+				ProducerID:      p.ProducerID,
+				ProducerEpoch:   p.ProducerEpoch,
+				Group:           group,
+				Generation:      -1,
 				Topics: []kmsg.TxnOffsetCommitRequestTopic{
 					{Topic: t.Topic, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: 1, LeaderEpoch: -1, Metadata: &group}}},
 				},
@@ -127,9 +141,13 @@ func flushSometimes(w *world) {
 }
 
 func (c *cluster) offsetAt(topic string, partition int32, timestamp int64) int64 {
-	req := &kmsg.ListOffsetsRequest{ReplicaID: -1, TimeoutMillis: 10000, Topics: []kmsg.ListOffsetsRequestTopic{
-		{Topic: topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Partition: partition, CurrentLeaderEpoch: -1, Timestamp: timestamp}}},
-	}}
+	req := &kmsg.ListOffsetsRequest{
+		ReplicaID:     -1,
+		TimeoutMillis: 10000,
+		Topics: []kmsg.ListOffsetsRequestTopic{
+			{Topic: topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Partition: partition, CurrentLeaderEpoch: -1, Timestamp: timestamp}}},
+		},
+	}
 	resp := get(c, func() (*kmsg.ListOffsetsResponse, error) { return req.RequestWith(ctx, c.leader(topic, partition)) })
 	return resp.Topics[0].Partitions[0].Offset
 }

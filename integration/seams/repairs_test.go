@@ -62,11 +62,18 @@ func withFaults(t *testing.T, nodes int32, test func(*testing.T, *damaged), file
 			d.paths = append(d.paths, newStorePath(d.faults))
 		}
 		storeOf := func(node int32) objstore.Store { return d.paths[node-1] }
-		d.cluster = start(t, "the cluster", sim.Plain{Seed: 1, Nodes: nodes, Store: d.faults, StoreOf: storeOf, Log: log, Configure: func(_ string, settings map[string]string) {
-			for _, file := range files {
-				maps.Copy(settings, file)
-			}
-		}})
+		d.cluster = start(t, "the cluster", sim.Plain{
+			Seed:    1,
+			Nodes:   nodes,
+			Store:   d.faults,
+			StoreOf: storeOf,
+			Log:     log,
+			Configure: func(_ string, settings map[string]string) {
+				for _, file := range files {
+					maps.Copy(settings, file)
+				}
+			},
+		})
 		d.create("t", 1, "cleanup.policy", "delete")
 		test(t, d)
 	})

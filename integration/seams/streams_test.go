@@ -20,7 +20,13 @@ func runApplication(w *world) {
 	w.both(func(c *cluster) {
 		none := []kmsg.TaskIDs{}
 		join := &kmsg.StreamsGroupHeartbeatRequest{
-			Group: group, MemberID: "instance", ProcessID: new("process"), RebalanceTimeoutMillis: 60000, ActiveTasks: none, StandbyTasks: none, WarmupTasks: none,
+			Group:                  group,
+			MemberID:               "instance",
+			ProcessID:              new("process"),
+			RebalanceTimeoutMillis: 60000,
+			ActiveTasks:            none,
+			StandbyTasks:           none,
+			WarmupTasks:            none,
 			Topology: &kmsg.StreamsGroupHeartbeatRequestTopology{
 				Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{{SubtopologyID: "0", SourceTopics: []string{t.Topic}}},
 			},
@@ -32,10 +38,15 @@ func runApplication(w *world) {
 		c.offsets(group) // waits for the coordinator
 		joined := get(c, func() (*kmsg.StreamsGroupHeartbeatResponse, error) { return join.RequestWith(ctx, coordinator()) })
 		for _, req := range []kmsg.Request{
-			&kmsg.OffsetCommitRequest{Group: group, MemberID: join.MemberID, Generation: joined.MemberEpoch, Topics: []kmsg.OffsetCommitRequestTopic{{
-				Topic: t.Topic, TopicID: c.topics()[t.Topic].ID,
-				Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: n, Offset: at, LeaderEpoch: -1, Metadata: &group}},
-			}}},
+			&kmsg.OffsetCommitRequest{
+				Group:      group,
+				MemberID:   join.MemberID,
+				Generation: joined.MemberEpoch,
+				Topics: []kmsg.OffsetCommitRequestTopic{{
+					Topic: t.Topic, TopicID: c.topics()[t.Topic].ID,
+					Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: n, Offset: at, LeaderEpoch: -1, Metadata: &group}},
+				}},
+			},
 			&kmsg.StreamsGroupHeartbeatRequest{Group: group, MemberID: join.MemberID, MemberEpoch: -1, RebalanceTimeoutMillis: -1},
 		} {
 			get(c, func() (kmsg.Response, error) { return coordinator().Request(ctx, req) })

@@ -99,11 +99,18 @@ func (w *world) shape(nodes int32, store objstore.Store) sim.Plain {
 	})
 	w.file = file
 	w.note("a cluster of %d with %v", nodes, file)
-	return sim.Plain{Seed: w.seed, Nodes: nodes, Store: store, Log: w.log, Ahead: w.ahead, Configure: func(host string, settings map[string]string) {
-		for key, value := range file {
-			settings[key] = strings.NewReplacer("$HOST", host, "$WAS", settings[key]).Replace(value)
-		}
-	}}
+	return sim.Plain{
+		Seed:  w.seed,
+		Nodes: nodes,
+		Store: store,
+		Log:   w.log,
+		Ahead: w.ahead,
+		Configure: func(host string, settings map[string]string) {
+			for key, value := range file {
+				settings[key] = strings.NewReplacer("$HOST", host, "$WAS", settings[key]).Replace(value)
+			}
+		},
+	}
 }
 
 // both sends the same requests to the subject and the twin.

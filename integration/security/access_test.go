@@ -31,8 +31,13 @@ func manage(t *testing.T, s *kit.Server, stdin, line string) string {
 
 func topicACL(name string) kmsg.CreateACLsRequestCreation {
 	return kmsg.CreateACLsRequestCreation{
-		ResourceType: kmsg.ACLResourceTypeTopic, ResourceName: name, ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
-		Principal: "User:a", Host: "*", Operation: kmsg.ACLOperationRead, PermissionType: kmsg.ACLPermissionTypeAllow,
+		ResourceType:        kmsg.ACLResourceTypeTopic,
+		ResourceName:        name,
+		ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
+		Principal:           "User:a",
+		Host:                "*",
+		Operation:           kmsg.ACLOperationRead,
+		PermissionType:      kmsg.ACLPermissionTypeAllow,
 	}
 }
 
@@ -87,7 +92,9 @@ func TestUserAndACLCommands(t *testing.T) {
 	require.Contains(t, manage(t, s, "", "acl revoke --principal bob --consumer --topic orders --group g --host 10.0.0.0/8"), "revoked 3 ACLs")
 	require.Len(t, storedACLs(kit.Dial(t, s.Addr)), 2)
 	for line, want := range map[string]int{
-		"user set alice hunter2": 2, "user set alice": 1, "user delete bob": 1,
+		"user set alice hunter2":                                      2,
+		"user set alice":                                              1,
+		"user delete bob":                                             1,
 		"acl revoke --principal bob --all":                            1,
 		"acl revoke --principal alice --all --topic orders":           2,
 		"acl grant --principal alice --consumer --topic orders":       2,

@@ -45,7 +45,10 @@ func TestClientsWithTheirPresets(t *testing.T) {
 	login := func(mechanism string) string { return clientFile(t, s.librdkafkaLogin(mechanism, provider)) }
 
 	for name, file := range map[string]string{
-		"plain": login("PLAIN"), "scram": login("SCRAM-SHA-512"), "oauth": login("OAUTHBEARER"), "certificate": s.file("billing/librdkafka.properties"),
+		"plain":       login("PLAIN"),
+		"scram":       login("SCRAM-SHA-512"),
+		"oauth":       login("OAUTHBEARER"),
+		"certificate": s.file("billing/librdkafka.properties"),
 	} {
 		client("librdkafka-"+name, func(t *testing.T, topic string) string {
 			return printedBy(t, kit.PythonClients(t), "testdata/round_trip.py", "confluent", topic, file)
@@ -151,8 +154,12 @@ func kafkaGoRoundTrip(t *testing.T, address string, trust *tls.Config, topic str
 	defer writer.Close()
 	require.NoError(t, writer.WriteMessages(ctx, kafka.Message{Value: []byte("to " + topic)}))
 	reader := kafka.NewReader(kafka.ReaderConfig{
-		Brokers: []string{address}, Topic: topic, GroupID: topic, Dialer: &kafka.Dialer{TLS: trust, SASLMechanism: mechanism},
-		MaxWait: 500 * time.Millisecond, JoinGroupBackoff: 200 * time.Millisecond,
+		Brokers:          []string{address},
+		Topic:            topic,
+		GroupID:          topic,
+		Dialer:           &kafka.Dialer{TLS: trust, SASLMechanism: mechanism},
+		MaxWait:          500 * time.Millisecond,
+		JoinGroupBackoff: 200 * time.Millisecond,
 	})
 	defer reader.Close()
 	m, err := reader.ReadMessage(ctx)

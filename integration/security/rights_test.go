@@ -160,8 +160,12 @@ func (g guarded) expressions(t *testing.T) {
 	}
 	alice.Call(&kmsg.FindCoordinatorRequest{Version: 3, CoordinatorKey: "matching"})
 	beat := &kmsg.ConsumerGroupHeartbeatRequest{
-		Version: 1, Group: "matching", MemberID: "m", RebalanceTimeoutMillis: 60_000,
-		SubscribedTopicRegex: new("match-.*"), Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
+		Version:                1,
+		Group:                  "matching",
+		MemberID:               "m",
+		RebalanceTimeoutMillis: 60_000,
+		SubscribedTopicRegex:   new("match-.*"),
+		Topics:                 []kmsg.ConsumerGroupHeartbeatRequestTopic{},
 	}
 	var assigned []string
 	kit.Eventually(t, time.Minute, "the member has partitions", func() bool {
@@ -214,7 +218,9 @@ func (g guarded) transactions(t *testing.T) {
 	}
 	send := func(r *kit.Raw, topic string, as *string, sequence int32) error {
 		req := kit.Produce(11, topic, 0, oneRecord(recordbatch.Options{Transactional: true, Producer: &recordbatch.Producer{
-			ID: cluster.ProducerID(p.ProducerID), Epoch: cluster.ProducerEpoch(p.ProducerEpoch), BaseSequence: sequence,
+			ID:           cluster.ProducerID(p.ProducerID),
+			Epoch:        cluster.ProducerEpoch(p.ProducerEpoch),
+			BaseSequence: sequence,
 		}}, nil))
 		req.TransactionID = as
 		return produced(r, req)

@@ -97,8 +97,11 @@ func TestTheRegistryTakesTheTokensOfOAuthBearer(t *testing.T) {
 	p := kit.NewProvider(t)
 	settings := p.Settings()
 	maps.Copy(settings, map[string]string{
-		"listeners": "SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms": "OAUTHBEARER", "schema.registry.listeners": "http://" + kit.FreeAddr(t),
-		"authorizer.class.name": config.StandardAuthorizer, "super.users": "User:alice",
+		"listeners":                 "SASL_PLAINTEXT://127.0.0.1:0",
+		"sasl.enabled.mechanisms":   "OAUTHBEARER",
+		"schema.registry.listeners": "http://" + kit.FreeAddr(t),
+		"authorizer.class.name":     config.StandardAuthorizer,
+		"super.users":               "User:alice",
 	})
 	s := kit.New(t, t.TempDir(), settings)
 	s.MustStart()

@@ -47,8 +47,12 @@ func startSite(t *testing.T, set map[string]string) *site {
 	settings, _, err := configfile.ReadClientProperties(s.file("node-1/server.properties"))
 	require.NoError(t, err)
 	maps.Copy(settings, map[string]string{
-		"admin.listeners": "https://" + kit.FreeAddr(t), "group.initial.rebalance.delay.ms": "0", "group.min.session.timeout.ms": "1000",
-		"offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1", "auto.create.topics.enable": "false",
+		"admin.listeners":                      "https://" + kit.FreeAddr(t),
+		"group.initial.rebalance.delay.ms":     "0",
+		"group.min.session.timeout.ms":         "1000",
+		"offsets.topic.num.partitions":         "1",
+		"transaction.state.log.num.partitions": "1",
+		"auto.create.topics.enable":            "false",
 	})
 	maps.Copy(settings, set)
 	s.Server = kit.Start(t, settings)

@@ -19,7 +19,13 @@ func TestInternalTopicsOfAStreamsGroup(t *testing.T) {
 		none := []kmsg.TaskIDs{}
 		err = settled(t, func() int16 {
 			resp := bob.Call(&kmsg.StreamsGroupHeartbeatRequest{
-				Version: 1, Group: group, MemberID: "m", RebalanceTimeoutMillis: 60_000, ActiveTasks: none, StandbyTasks: none, WarmupTasks: none,
+				Version:                1,
+				Group:                  group,
+				MemberID:               "m",
+				RebalanceTimeoutMillis: 60_000,
+				ActiveTasks:            none,
+				StandbyTasks:           none,
+				WarmupTasks:            none,
 				Topology: &kmsg.StreamsGroupHeartbeatRequestTopology{Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{
 					{SubtopologyID: "0", SourceTopics: []string{"app-in"}, StateChangelogTopics: changelogs},
 				}},

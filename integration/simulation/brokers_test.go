@@ -62,11 +62,18 @@ func TestManyBrokers(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				t.Cleanup(func() { time.Sleep(time.Second) }) // a library may still sleep
 				f := &fleet{t: t, size: size, log: path, witness: 1, written: map[string]int{}}
-				f.sim = sim.Plain{Seed: 1, Nodes: size, Store: mem.New(), Log: log, Defaults: true, Configure: func(_ string, set map[string]string) {
-					set["log.remote.copy.max.lag.ms"] = "-1" // otherwise the uploads after the restarts fall into the idle step
-					id, _ := strconv.Atoi(set["node.id"])
-					set["broker.rack"], set["bucket.write.min.bytes"], set["bucket.write.adaptive.enable"] = kit.Zone(int32(id)), "0", "false"
-				}}.Start()
+				f.sim = sim.Plain{
+					Seed:     1,
+					Nodes:    size,
+					Store:    mem.New(),
+					Log:      log,
+					Defaults: true,
+					Configure: func(_ string, set map[string]string) {
+						set["log.remote.copy.max.lag.ms"] = "-1" // otherwise the uploads after the restarts fall into the idle step
+						id, _ := strconv.Atoi(set["node.id"])
+						set["broker.rack"], set["bucket.write.min.bytes"], set["bucket.write.adaptive.enable"] = kit.Zone(int32(id)), "0", "false"
+					},
+				}.Start()
 				t.Cleanup(f.sim.Close)
 				f.live()
 			})

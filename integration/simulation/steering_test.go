@@ -66,12 +66,18 @@ type zoned struct {
 }
 
 func startZoned(t *testing.T, log *os.File) *zoned {
-	z := &zoned{t: t, sim: sim.Plain{Seed: 1, Nodes: 3, Store: mem.New(), Log: log, Configure: func(_ string, set map[string]string) {
-		set["broker.rack"] = "z" + set["node.id"]
-		set["authorizer.class.name"], set["allow.everyone.if.no.acl.found"] = config.StandardAuthorizer, "true"
-		set["node.principals"] = "User:ANONYMOUS"
-		set["replica.selector.class"] = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
-	}}.Start()}
+	z := &zoned{t: t, sim: sim.Plain{
+		Seed:  1,
+		Nodes: 3,
+		Store: mem.New(),
+		Log:   log,
+		Configure: func(_ string, set map[string]string) {
+			set["broker.rack"] = "z" + set["node.id"]
+			set["authorizer.class.name"], set["allow.everyone.if.no.acl.found"] = config.StandardAuthorizer, "true"
+			set["node.principals"] = "User:ANONYMOUS"
+			set["replica.selector.class"] = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
+		},
+	}.Start()}
 	t.Cleanup(z.sim.Close)
 	require.NoError(t, z.sim.AwaitReady(time.Minute))
 	z.writer = z.client("writer")
@@ -79,7 +85,11 @@ func startZoned(t *testing.T, log *os.File) *zoned {
 	topic := kmsg.CreateTopicsRequestTopic{Topic: "t", NumPartitions: -1, ReplicationFactor: -1}
 	topic.ReplicaAssignment = []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{1, 2}}}
 	for key, value := range map[string]string{
-		"write.path": "bucket", "min.insync.replicas": "1", "remote.storage.enable": "true", "segment.ms": "1000", "local.retention.ms": "1000",
+		"write.path":            "bucket",
+		"min.insync.replicas":   "1",
+		"remote.storage.enable": "true",
+		"segment.ms":            "1000",
+		"local.retention.ms":    "1000",
 	} {
 		topic.Configs = append(topic.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: &value})
 	}
@@ -211,7 +221,9 @@ func (z *zoned) checkReads() {
 	require.NoError(z.t, err)
 	require.Equal(z.t, committed, described["t"].Partitions[0].ActiveProducers[producer].CurrentTxnStartOffset)
 	marked := call[*kmsg.WriteTxnMarkersResponse](z, 2, &kmsg.WriteTxnMarkersRequest{Version: 1, Markers: []kmsg.WriteTxnMarkersRequestMarker{{
-		ProducerID: producer, ProducerEpoch: epoch, Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: "t", Partitions: []int32{9, 0}}},
+		ProducerID:    producer,
+		ProducerEpoch: epoch,
+		Topics:        []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: "t", Partitions: []int32{9, 0}}},
 	}}})
 	results := marked.Markers[0].Topics[0].Partitions
 	require.Equal(z.t, []int16{kerr.UnknownTopicOrPartition.Code, 0}, []int16{results[0].ErrorCode, results[1].ErrorCode})
@@ -247,9 +259,13 @@ func (z *zoned) checkRights(logPath string) {
 		z.sim.AwaitMetadata()
 	}
 	trim := func(offset int64) kmsg.DeleteRecordsResponseTopicPartition {
-		return call[*kmsg.DeleteRecordsResponse](z, 2, &kmsg.DeleteRecordsRequest{Version: 2, TimeoutMillis: 10_000, Topics: []kmsg.DeleteRecordsRequestTopic{{
-			Topic: "t", Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: offset}},
-		}}}).Topics[0].Partitions[0]
+		return call[*kmsg.DeleteRecordsResponse](z, 2, &kmsg.DeleteRecordsRequest{
+			Version:       2,
+			TimeoutMillis: 10_000,
+			Topics: []kmsg.DeleteRecordsRequestTopic{{
+				Topic: "t", Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: offset}},
+			}},
+		}).Topics[0].Partitions[0]
 	}
 	allow(kadm.OpDescribe)
 	require.Equal(z.t, kerr.TopicAuthorizationFailed.Code, trim(3).ErrorCode)

@@ -35,8 +35,11 @@ type ordeal struct {
 }
 
 var quickCluster = map[string]string{
-	"group.initial.rebalance.delay.ms": "0", "group.min.session.timeout.ms": "1000", "log.cleaner.backoff.ms": "200",
-	"offsets.topic.num.partitions": "3", "transaction.state.log.num.partitions": "3",
+	"group.initial.rebalance.delay.ms":     "0",
+	"group.min.session.timeout.ms":         "1000",
+	"log.cleaner.backoff.ms":               "200",
+	"offsets.topic.num.partitions":         "3",
+	"transaction.state.log.num.partitions": "3",
 }
 
 func threeBrokers(t *testing.T) *kit.Cluster { return kit.StartCluster(t, 3, quickCluster) }
@@ -126,7 +129,9 @@ func wordCount(t *testing.T, c *kit.Cluster, clientID string, settings ...string
 	writer, state := c.Client(kgo.ClientID(clientID), kgo.DefaultProduceTopic("lines")), t.TempDir()
 	const keys = 10
 	return ordeal{
-		output: "counts", keys: keys, clientID: clientID,
+		output:   "counts",
+		keys:     keys,
+		clientID: clientID,
 		feed: func(n int) {
 			line := kgo.KeyStringRecord(strconv.Itoa(n), strings.Join(kit.Numbered("word", keys), " "))
 			require.NoError(t, writer.ProduceSync(t.Context(), line).FirstErr())
@@ -144,9 +149,16 @@ func wordCount(t *testing.T, c *kit.Cluster, clientID string, settings ...string
 // compacted in the tier. Each word's counts are still 1, 2, 3 and so on.
 func TestRestoreFromATieredChangelogExactlyOnce(t *testing.T) {
 	c := kit.StartCluster(t, 1, map[string]string{
-		"group.initial.rebalance.delay.ms": "0", "group.min.session.timeout.ms": "1000", "offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1",
-		"remote.store.url": "file://" + t.TempDir(), "log.remote.storage.compacted.enable": "true", "log.cleaner.backoff.ms": "100",
-		"log.retention.check.interval.ms": "100", "log.initial.task.delay.ms": "50", "remote.log.manager.task.interval.ms": "100",
+		"group.initial.rebalance.delay.ms":     "0",
+		"group.min.session.timeout.ms":         "1000",
+		"offsets.topic.num.partitions":         "1",
+		"transaction.state.log.num.partitions": "1",
+		"remote.store.url":                     "file://" + t.TempDir(),
+		"log.remote.storage.compacted.enable":  "true",
+		"log.cleaner.backoff.ms":               "100",
+		"log.retention.check.interval.ms":      "100",
+		"log.initial.task.delay.ms":            "50",
+		"remote.log.manager.task.interval.ms":  "100",
 	})
 	s := c.Node(1)
 	c.CreateTopic("lines", 1, 1)

@@ -29,10 +29,17 @@ const countedWords = 10
 
 func groupCluster(t *testing.T, nodes int, set map[string]string) *kit.Cluster {
 	all := map[string]string{
-		"group.initial.rebalance.delay.ms": "0", "group.min.session.timeout.ms": "1000", "offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1",
-		"group.streams.initial.rebalance.delay.ms": "0", "group.streams.num.standby.replicas": "1", "default.replication.factor": strconv.Itoa(nodes),
-		"group.streams.heartbeat.interval.ms": "200", "group.streams.min.heartbeat.interval.ms": "200",
-		"group.streams.session.timeout.ms": "4000", "group.streams.min.session.timeout.ms": "4000",
+		"group.initial.rebalance.delay.ms":                            "0",
+		"group.min.session.timeout.ms":                                "1000",
+		"offsets.topic.num.partitions":                                "1",
+		"transaction.state.log.num.partitions":                        "1",
+		"group.streams.initial.rebalance.delay.ms":                    "0",
+		"group.streams.num.standby.replicas":                          "1",
+		"default.replication.factor":                                  strconv.Itoa(nodes),
+		"group.streams.heartbeat.interval.ms":                         "200",
+		"group.streams.min.heartbeat.interval.ms":                     "200",
+		"group.streams.session.timeout.ms":                            "4000",
+		"group.streams.min.session.timeout.ms":                        "4000",
 		"transaction.abort.timed.out.transaction.cleanup.interval.ms": "500",
 	}
 	maps.Copy(all, set)

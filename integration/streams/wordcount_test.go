@@ -101,8 +101,12 @@ func (a *app) stop(t *testing.T) {
 // changelog that was compacted, and the repartition topic does not grow.
 func TestWordCount(t *testing.T) {
 	s := kit.Start(t, map[string]string{
-		"group.initial.rebalance.delay.ms": "0", "group.min.session.timeout.ms": "1000", "offsets.topic.num.partitions": "3",
-		"log.cleaner.backoff.ms": "200", "log.retention.check.interval.ms": "500", "log.initial.task.delay.ms": "100",
+		"group.initial.rebalance.delay.ms": "0",
+		"group.min.session.timeout.ms":     "1000",
+		"offsets.topic.num.partitions":     "3",
+		"log.cleaner.backoff.ms":           "200",
+		"log.retention.check.interval.ms":  "500",
+		"log.initial.task.delay.ms":        "100",
 	})
 	s.Set("listeners", "PLAINTEXT://"+s.Addr)
 	cl, err := kgo.NewClient(kgo.SeedBrokers(s.Addr), kgo.DefaultProduceTopic("lines"))

@@ -94,7 +94,9 @@ func requireTierSpecs(t *testing.T, s *kit.Server, c *kit.Raw, partition int32) 
 		partitions := status(t, s).Partitions
 		p := partitions[partition] // in order, of one topic
 		for spec, want := range map[int64]int64{
-			earliestLocal: p.LocalStartOffset, latestTiered: p.RemoteEndOffset - 1, earliestPendingUpload: p.RemoteEndOffset,
+			earliestLocal:         p.LocalStartOffset,
+			latestTiered:          p.RemoteEndOffset - 1,
+			earliestPendingUpload: p.RemoteEndOffset,
 		} {
 			if code, offset, _ := lookup(c, partition, spec); code != 0 || offset != want {
 				t.Logf("%d: code %d, offset %d, tier status says %d", spec, code, offset, want)

@@ -36,10 +36,14 @@ func bucketOf(t *testing.T, v *objstoretest.Server, driver string) bucket {
 	return bucket{
 		keys: func() []string { return v.Keys(t, objstoretest.SharedBucket, driver+"/") },
 		set: map[string]string{
-			"remote.store.url": "s3://" + objstoretest.SharedBucket + "/" + driver, "remote.store.driver": driver,
-			"remote.store.endpoint": v.Endpoint, "remote.store.region": "us-east-1", "remote.store.path.style": "true",
-			"remote.store.access.key.id": v.AccessKey, "remote.store.secret.access.key": v.SecretKey,
-			"remote.store.part.size.bytes": "5242880",
+			"remote.store.url":               "s3://" + objstoretest.SharedBucket + "/" + driver,
+			"remote.store.driver":            driver,
+			"remote.store.endpoint":          v.Endpoint,
+			"remote.store.region":            "us-east-1",
+			"remote.store.path.style":        "true",
+			"remote.store.access.key.id":     v.AccessKey,
+			"remote.store.secret.access.key": v.SecretKey,
+			"remote.store.part.size.bytes":   "5242880",
 		},
 	}
 }
@@ -61,8 +65,12 @@ func (b bucket) manifestKeys(t *testing.T, clusterID string, topic cluster.Topic
 	t.Helper()
 	ctx := context.Background()
 	store, err := drivers.Open(ctx, drivers.Config{
-		URL: b.set["remote.store.url"], Endpoint: b.set["remote.store.endpoint"], Region: b.set["remote.store.region"],
-		PathStyle: true, AccessKeyID: b.set["remote.store.access.key.id"], SecretAccessKey: b.set["remote.store.secret.access.key"],
+		URL:             b.set["remote.store.url"],
+		Endpoint:        b.set["remote.store.endpoint"],
+		Region:          b.set["remote.store.region"],
+		PathStyle:       true,
+		AccessKeyID:     b.set["remote.store.access.key.id"],
+		SecretAccessKey: b.set["remote.store.secret.access.key"],
 	})
 	require.NoError(t, err)
 	defer store.Close()

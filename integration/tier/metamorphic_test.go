@@ -78,8 +78,11 @@ type seen struct {
 func play(t *testing.T, m *kit.MinIO, v variant, ops []operation) ([2]seen, error) {
 	t.Helper()
 	set := map[string]string{
-		"log.retention.check.interval.ms": "100", "log.initial.task.delay.ms": "100", "log.segment.delete.delay.ms": "100",
-		"remote.log.manager.task.interval.ms": "100", "remote.manifest.interval.ms": "200",
+		"log.retention.check.interval.ms":     "100",
+		"log.initial.task.delay.ms":           "100",
+		"log.segment.delete.delay.ms":         "100",
+		"remote.log.manager.task.interval.ms": "100",
+		"remote.manifest.interval.ms":         "200",
 	}
 	configs := map[string]string{"internal.segment.bytes": fmt.Sprint(v.segmentBytes)}
 	if v.tiered {

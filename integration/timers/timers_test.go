@@ -206,14 +206,20 @@ type cluster struct {
 
 func start(t *testing.T, settings ...string) *cluster {
 	c := &cluster{t: t, store: mem.New()}
-	c.Cluster = sim.Plain{Seed: 1, Nodes: nodes, Store: c.store, Log: io.Discard, Configure: func(_ string, set map[string]string) {
-		set["producer.id.expiration.ms"], set["remote.recovery.window.ms"] = "6000", "2000"
-		set["log.cleaner.backoff.ms"], set["log.flush.offset.checkpoint.interval.ms"] = "500", "1000"
-		for _, setting := range settings {
-			key, value, _ := strings.Cut(setting, "=")
-			set[key] = value
-		}
-	}}.Start()
+	c.Cluster = sim.Plain{
+		Seed:  1,
+		Nodes: nodes,
+		Store: c.store,
+		Log:   io.Discard,
+		Configure: func(_ string, set map[string]string) {
+			set["producer.id.expiration.ms"], set["remote.recovery.window.ms"] = "6000", "2000"
+			set["log.cleaner.backoff.ms"], set["log.flush.offset.checkpoint.interval.ms"] = "500", "1000"
+			for _, setting := range settings {
+				key, value, _ := strings.Cut(setting, "=")
+				set[key] = value
+			}
+		},
+	}.Start()
 	t.Cleanup(c.Close)
 	require.NoError(t, c.AwaitReady(time.Minute))
 	c.client = c.connect()

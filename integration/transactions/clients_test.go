@@ -212,7 +212,9 @@ func TestClientsOnALoneBroker(t *testing.T) {
 func TestClientsGoOnWhileEachBrokerIsKilled(t *testing.T) {
 	t.Parallel()
 	c := kit.StartCluster(t, 3, map[string]string{
-		"group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "3", "transaction.state.log.num.partitions": "3",
+		"group.initial.rebalance.delay.ms":     "0",
+		"offsets.topic.num.partitions":         "3",
+		"transaction.state.log.num.partitions": "3",
 	})
 	b, topics := bed{t, c.Addrs()}, []string{"input", "__consumer_offsets", "__transaction_state"}
 	c.CreateTopic("input", 1, -1)

@@ -125,8 +125,13 @@ func TestTxnCommands(t *testing.T) {
 	producer, epoch, err := late.ProducerID(t.Context())
 	require.NoError(t, err)
 	for flags, want := range map[string]string{
-		"": "app-a app-b done late", "--state ongoing,empty": "app-a app-b late", "--pattern .*-b": "app-b", "--pattern app": "",
-		"--older-than 1ms": "app-a app-b", "--older-than 1d": "", fmt.Sprint("--producer-id ", producer): "late",
+		"":                                     "app-a app-b done late",
+		"--state ongoing,empty":                "app-a app-b late",
+		"--pattern .*-b":                       "app-b",
+		"--pattern app":                        "",
+		"--older-than 1ms":                     "app-a app-b",
+		"--older-than 1d":                      "",
+		fmt.Sprint("--producer-id ", producer): "late",
 	} {
 		require.Equal(t, want, c.column("transactionalId", "txn list "+flags), flags)
 	}
@@ -165,7 +170,9 @@ func TestTxnCommands(t *testing.T) {
 func TestTxnAbortNeedsEveryCoordinator(t *testing.T) {
 	t.Parallel()
 	c := console{kit.StartCluster(t, 3, map[string]string{
-		"transaction.state.log.num.partitions": "1", "transaction.state.log.replication.factor": "1", "transaction.state.log.min.isr": "1",
+		"transaction.state.log.num.partitions":     "1",
+		"transaction.state.log.replication.factor": "1",
+		"transaction.state.log.min.isr":            "1",
 	}), t}
 	c.CreateTopic("t", 1, 3)
 	client := c.begin("app", 0)

@@ -44,8 +44,11 @@ func newLedger(t *testing.T, nodes int, configs ...string) *ledger {
 func newLedgerOn(t *testing.T, store map[string]string, nodes int, configs ...string) *ledger {
 	l := &ledger{t: t, rng: rand.New(rand.NewPCG(1, 2)), written: map[int64]*kgo.Record{}, committed: map[int64]bool{}}
 	set := map[string]string{
-		"log.retention.check.interval.ms": "100", "log.initial.task.delay.ms": "0", "log.cleaner.backoff.ms": "100",
-		"transaction.state.log.num.partitions": "3", "log.remote.storage.enable": "false",
+		"log.retention.check.interval.ms":      "100",
+		"log.initial.task.delay.ms":            "0",
+		"log.cleaner.backoff.ms":               "100",
+		"transaction.state.log.num.partitions": "3",
+		"log.remote.storage.enable":            "false",
 	}
 	maps.Copy(set, store)
 	l.Cluster = kit.StartCluster(t, nodes, set)
@@ -124,9 +127,14 @@ func (l *ledger) mix(transactions, keys int) int64 {
 func (l *ledger) leader() *kit.Server { return l.Node(l.Leader(ledgerTopic, 0)) }
 
 func ledgerListing(timestamp int64, isolation int8) *kmsg.ListOffsetsRequest {
-	return &kmsg.ListOffsetsRequest{Version: 9, ReplicaID: -1, IsolationLevel: isolation, Topics: []kmsg.ListOffsetsRequestTopic{{
-		Topic: ledgerTopic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{CurrentLeaderEpoch: -1, Timestamp: timestamp}},
-	}}}
+	return &kmsg.ListOffsetsRequest{
+		Version:        9,
+		ReplicaID:      -1,
+		IsolationLevel: isolation,
+		Topics: []kmsg.ListOffsetsRequestTopic{{
+			Topic: ledgerTopic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{CurrentLeaderEpoch: -1, Timestamp: timestamp}},
+		}},
+	}
 }
 
 // offset asks the leader's ListOffsets.

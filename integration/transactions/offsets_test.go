@@ -28,9 +28,13 @@ type offsetsGroup struct {
 
 func startOffsetsGroup(t *testing.T, brokers int) offsetsGroup {
 	c := kit.StartCluster(t, brokers, map[string]string{
-		"offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "3", "offsets.topic.segment.bytes": "1024",
+		"offsets.topic.num.partitions":                                "1",
+		"transaction.state.log.num.partitions":                        "3",
+		"offsets.topic.segment.bytes":                                 "1024",
 		"transaction.abort.timed.out.transaction.cleanup.interval.ms": "100",
-		"log.cleaner.backoff.ms": "50", "log.cleaner.min.cleanable.ratio": "0.001", "log.cleaner.delete.retention.ms": "0",
+		"log.cleaner.backoff.ms":                                      "50",
+		"log.cleaner.min.cleanable.ratio":                             "0.001",
+		"log.cleaner.delete.retention.ms":                             "0",
 	})
 	c.CreateTopic("in", 7, int16(brokers))
 	return offsetsGroup{t, c}
@@ -58,9 +62,14 @@ func (g offsetsGroup) ask(kind int8, key string, req kmsg.Request, code func(kms
 }
 
 func (g offsetsGroup) commit(partition int32, offset int64) {
-	g.ask(0, "g", &kmsg.OffsetCommitRequest{Version: 8, Group: "g", Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{
-		{Topic: "in", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: partition, Offset: offset}}},
-	}}, func(r kmsg.Response) int16 { return r.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode })
+	g.ask(0, "g", &kmsg.OffsetCommitRequest{
+		Version:    8,
+		Group:      "g",
+		Generation: -1,
+		Topics: []kmsg.OffsetCommitRequestTopic{
+			{Topic: "in", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: partition, Offset: offset}}},
+		},
+	}, func(r kmsg.Response) int16 { return r.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode })
 }
 
 // offer opens a transaction with one offset, and returns the function that ends it.
@@ -77,8 +86,13 @@ func (g offsetsGroup) offer(id string, timeout time.Duration, partition int32, o
 			func(r kmsg.Response) int16 { return r.(*kmsg.AddOffsetsToTxnResponse).ErrorCode })
 	}
 	g.ask(0, "g", &kmsg.TxnOffsetCommitRequest{
-		Version: version, TransactionalID: id, ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch, Group: "g", Generation: -1,
-		Topics: []kmsg.TxnOffsetCommitRequestTopic{{Topic: "in", Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Partition: partition, Offset: offset}}}},
+		Version:         version,
+		TransactionalID: id,
+		ProducerID:      p.ProducerID,
+		ProducerEpoch:   p.ProducerEpoch,
+		Group:           "g",
+		Generation:      -1,
+		Topics:          []kmsg.TxnOffsetCommitRequestTopic{{Topic: "in", Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Partition: partition, Offset: offset}}}},
 	}, func(r kmsg.Response) int16 {
 		return r.(*kmsg.TxnOffsetCommitResponse).Topics[0].Partitions[0].ErrorCode
 	})
@@ -90,9 +104,14 @@ func (g offsetsGroup) offer(id string, timeout time.Duration, partition int32, o
 
 // fetch returns the offsets of the first six partitions.
 func (g offsetsGroup) fetch(stable bool) (offsets [6]int64) {
-	req := &kmsg.OffsetFetchRequest{Version: 7, Group: "g", RequireStable: stable, Topics: []kmsg.OffsetFetchRequestTopic{
-		{Topic: "in", Partitions: []int32{0, 1, 2, 3, 4, 5}},
-	}}
+	req := &kmsg.OffsetFetchRequest{
+		Version:       7,
+		Group:         "g",
+		RequireStable: stable,
+		Topics: []kmsg.OffsetFetchRequestTopic{
+			{Topic: "in", Partitions: []int32{0, 1, 2, 3, 4, 5}},
+		},
+	}
 	var resp *kmsg.OffsetFetchResponse
 	g.ask(0, "g", req, func(r kmsg.Response) int16 {
 		resp = r.(*kmsg.OffsetFetchResponse)

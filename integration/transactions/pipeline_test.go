@@ -143,16 +143,24 @@ func TestPipelineThroughKills(t *testing.T) {
 
 func startPipeline(t *testing.T, consumerGroup bool) *pipeline {
 	c := kit.StartCluster(t, 3, map[string]string{
-		"offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "3",
-		"offsets.topic.segment.bytes": "30000", "transaction.state.log.segment.bytes": "30000", "log.cleaner.backoff.ms": "1000",
+		"offsets.topic.num.partitions":                                "1",
+		"transaction.state.log.num.partitions":                        "3",
+		"offsets.topic.segment.bytes":                                 "30000",
+		"transaction.state.log.segment.bytes":                         "30000",
+		"log.cleaner.backoff.ms":                                      "1000",
 		"transaction.abort.timed.out.transaction.cleanup.interval.ms": "200",
 
-		"group.initial.rebalance.delay.ms": "0", "group.min.session.timeout.ms": "1000",
-		"group.consumer.min.session.timeout.ms": "1000", "group.consumer.session.timeout.ms": "2000",
-		"group.consumer.min.heartbeat.interval.ms": "100", "group.consumer.heartbeat.interval.ms": "200",
+		"group.initial.rebalance.delay.ms":         "0",
+		"group.min.session.timeout.ms":             "1000",
+		"group.consumer.min.session.timeout.ms":    "1000",
+		"group.consumer.session.timeout.ms":        "2000",
+		"group.consumer.min.heartbeat.interval.ms": "100",
+		"group.consumer.heartbeat.interval.ms":     "200",
 
-		"remote.store.url": "file://" + t.TempDir(), "remote.log.manager.task.interval.ms": "200",
-		"log.retention.check.interval.ms": "500", "log.initial.task.delay.ms": "100",
+		"remote.store.url":                    "file://" + t.TempDir(),
+		"remote.log.manager.task.interval.ms": "200",
+		"log.retention.check.interval.ms":     "500",
+		"log.initial.task.delay.ms":           "100",
 	})
 	c.CreateTopic("input", pipelinePartitions, -1)
 	c.CreateTopic("output", pipelinePartitions, -1, "internal.segment.bytes=8000", "local.retention.bytes=8000")

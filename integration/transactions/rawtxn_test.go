@@ -45,7 +45,9 @@ func (r *rawTxn) settled(request func() int16) (code int16) {
 
 func (r *rawTxn) createTopic(name string, partitions int32) {
 	resp := r.c.Call(&kmsg.CreateTopicsRequest{
-		Version: 5, TimeoutMillis: 60000, Topics: []kmsg.CreateTopicsRequestTopic{{Topic: name, NumPartitions: partitions, ReplicationFactor: 1}},
+		Version:       5,
+		TimeoutMillis: 60000,
+		Topics:        []kmsg.CreateTopicsRequestTopic{{Topic: name, NumPartitions: partitions, ReplicationFactor: 1}},
 	})
 	require.Zero(r.t, resp.(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode)
 }
@@ -53,7 +55,11 @@ func (r *rawTxn) createTopic(name string, partitions int32) {
 func (r *rawTxn) init(timeoutMs int32) int16 {
 	return r.settled(func() int16 {
 		resp := r.c.Call(&kmsg.InitProducerIDRequest{
-			Version: 5, TransactionalID: &r.id, TransactionTimeoutMillis: timeoutMs, ProducerID: r.producer, ProducerEpoch: r.epoch,
+			Version:                  5,
+			TransactionalID:          &r.id,
+			TransactionTimeoutMillis: timeoutMs,
+			ProducerID:               r.producer,
+			ProducerEpoch:            r.epoch,
 		}).(*kmsg.InitProducerIDResponse)
 		if resp.ErrorCode == 0 {
 			r.producer, r.epoch = resp.ProducerID, resp.ProducerEpoch
@@ -65,23 +71,33 @@ func (r *rawTxn) init(timeoutMs int32) int16 {
 func (r *rawTxn) add(topic string) int16 {
 	return r.settled(func() int16 {
 		return r.c.Call(&kmsg.AddPartitionsToTxnRequest{
-			Version: 3, TransactionalID: r.id, ProducerID: r.producer, ProducerEpoch: r.epoch,
-			Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: topic, Partitions: []int32{0}}},
+			Version:         3,
+			TransactionalID: r.id,
+			ProducerID:      r.producer,
+			ProducerEpoch:   r.epoch,
+			Topics:          []kmsg.AddPartitionsToTxnRequestTopic{{Topic: topic, Partitions: []int32{0}}},
 		}).(*kmsg.AddPartitionsToTxnResponse).Topics[0].Partitions[0].ErrorCode
 	})
 }
 
 func (r *rawTxn) verify(topic string) int16 {
 	return r.c.Call(&kmsg.AddPartitionsToTxnRequest{Version: 5, Transactions: []kmsg.AddPartitionsToTxnRequestTransaction{{
-		TransactionalID: r.id, ProducerID: r.producer, ProducerEpoch: r.epoch, VerifyOnly: true,
-		Topics: []kmsg.AddPartitionsToTxnRequestTransactionTopic{{Topic: topic, Partitions: []int32{0}}},
+		TransactionalID: r.id,
+		ProducerID:      r.producer,
+		ProducerEpoch:   r.epoch,
+		VerifyOnly:      true,
+		Topics:          []kmsg.AddPartitionsToTxnRequestTransactionTopic{{Topic: topic, Partitions: []int32{0}}},
 	}}}).(*kmsg.AddPartitionsToTxnResponse).Transactions[0].Topics[0].Partitions[0].ErrorCode
 }
 
 func (r *rawTxn) end(version int16, commit bool) int16 {
 	return r.settled(func() int16 {
 		resp := r.c.Call(&kmsg.EndTxnRequest{
-			Version: version, TransactionalID: r.id, ProducerID: r.producer, ProducerEpoch: r.epoch, Commit: commit,
+			Version:         version,
+			TransactionalID: r.id,
+			ProducerID:      r.producer,
+			ProducerEpoch:   r.epoch,
+			Commit:          commit,
 		}).(*kmsg.EndTxnResponse)
 		if resp.ErrorCode == 0 && version >= 5 {
 			r.producer, r.epoch = resp.ProducerID, resp.ProducerEpoch

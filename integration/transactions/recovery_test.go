@@ -160,8 +160,13 @@ func TestTransactionsOfALoneBrokerSurvivePowerLosses(t *testing.T) {
 	t.Parallel()
 	start := func(fs disk.FS) (addr string, stop func()) {
 		b, _, err := config.ParseBroker(map[string]string{
-			"log.dirs": "/d/logs", "metadata.log.dir": "/d/metadata", "remote.cache.dir": "/d/cache", "remote.store.url": "file:///d/tier",
-			"listeners": "PLAINTEXT://127.0.0.1:0", "admin.listeners": "http://127.0.0.1:0", "transaction.state.log.num.partitions": "1",
+			"log.dirs":                             "/d/logs",
+			"metadata.log.dir":                     "/d/metadata",
+			"remote.cache.dir":                     "/d/cache",
+			"remote.store.url":                     "file:///d/tier",
+			"listeners":                            "PLAINTEXT://127.0.0.1:0",
+			"admin.listeners":                      "http://127.0.0.1:0",
+			"transaction.state.log.num.partitions": "1",
 		})
 		require.NoError(t, err)
 		node, err := serve.Start(t.Context(), serve.Config{Broker: b, FS: fs})

@@ -88,9 +88,13 @@ func transitionTable(t *testing.T, c *kit.Raw) (lines []string) {
 		}
 	}
 	rows(2, "new", "resume", "new add", "new add commit1", "new add abort1", "new add commit2", "new add abort2", "timeout")
-	resp := c.Call(&kmsg.UpdateFeaturesRequest{Version: 1, TimeoutMillis: 60000, FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{
-		{Feature: "transaction.version", MaxVersionLevel: 1, UpgradeType: 2},
-	}})
+	resp := c.Call(&kmsg.UpdateFeaturesRequest{
+		Version:       1,
+		TimeoutMillis: 60000,
+		FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{
+			{Feature: "transaction.version", MaxVersionLevel: 1, UpgradeType: 2},
+		},
+	})
 	require.Zero(t, resp.(*kmsg.UpdateFeaturesResponse).ErrorCode)
 	kit.Eventually(t, kit.ClusterTimeout, "the broker has transaction.version 1", func() bool {
 		versions := c.Call(&kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: "test", ClientSoftwareVersion: "1"}).(*kmsg.ApiVersionsResponse)

@@ -42,11 +42,16 @@ func withWatchdog(t *testing.T, test func(*testing.T, *guarded)) {
 		g.Watchdog = disk.StartWatchdog(disktest.NewFault(crash, func(op disktest.Op) error {
 			time.Sleep((*g.delay.Load())(op))
 			return nil
-		}), disk.WatchdogConfig{Dirs: dirs, Limit: hangLimit, Probing: g.probing.Load, Changed: func(dir string, hung bool) {
-			g.mu.Lock()
-			defer g.mu.Unlock()
-			g.changes = append(g.changes, fmt.Sprint(dir, " ", hung))
-		}})
+		}), disk.WatchdogConfig{
+			Dirs:    dirs,
+			Limit:   hangLimit,
+			Probing: g.probing.Load,
+			Changed: func(dir string, hung bool) {
+				g.mu.Lock()
+				defer g.mu.Unlock()
+				g.changes = append(g.changes, fmt.Sprint(dir, " ", hung))
+			},
+		})
 		defer g.Close()
 		test(t, g)
 	})
@@ -119,7 +124,9 @@ func TestWatchdogProbesAnIdleDirectory(t *testing.T) {
 
 func TestWatchdogDoesNotFlap(t *testing.T) {
 	for delay, want := range map[time.Duration]string{
-		150 * time.Millisecond: "", hangLimit - time.Second: "", hangLimit + time.Second: "/logs2 true",
+		150 * time.Millisecond:  "",
+		hangLimit - time.Second: "",
+		hangLimit + time.Second: "/logs2 true",
 	} {
 		withWatchdog(t, func(t *testing.T, g *guarded) {
 			g.probing.Store(true)

@@ -33,8 +33,12 @@ func issue(t testing.TB, ca *issued, name string, changes ...func(*x509.Certific
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	require.NoError(t, err)
 	own := &issued{key: key, cert: &x509.Certificate{
-		Subject: pkix.Name{CommonName: name}, DNSNames: []string{"host"}, IsCA: ca == nil, BasicConstraintsValid: true,
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
+		Subject:               pkix.Name{CommonName: name},
+		DNSNames:              []string{"host"},
+		IsCA:                  ca == nil,
+		BasicConstraintsValid: true,
+		NotBefore:             time.Now().Add(-time.Hour),
+		NotAfter:              time.Now().Add(time.Hour),
 	}}
 	for _, change := range changes {
 		change(own.cert)

@@ -107,9 +107,15 @@ type Mesh struct {
 // New returns a mesh that listens nowhere yet.
 func New(network Network, self Identity) *Mesh {
 	m := &Mesh{
-		network: network, self: self, pendingLimit: func() int { return pendingConnsMax },
-		streams: map[string]streamHandler{}, methods: map[string]method{}, pools: map[poolKey]*connPool{},
-		offers: map[Endpoint]chan net.Conn{}, dialLog: newLogRateLimiter(), acceptLog: newLogRateLimiter(),
+		network:      network,
+		self:         self,
+		pendingLimit: func() int { return pendingConnsMax },
+		streams:      map[string]streamHandler{},
+		methods:      map[string]method{},
+		pools:        map[poolKey]*connPool{},
+		offers:       map[Endpoint]chan net.Conn{},
+		dialLog:      newLogRateLimiter(),
+		acceptLog:    newLogRateLimiter(),
 	}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	return m

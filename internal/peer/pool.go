@@ -42,8 +42,11 @@ func (m *Mesh) pool(key poolKey) *connPool {
 	p := m.pools[key]
 	if p == nil {
 		p = &connPool{
-			mesh: m, to: key.to,
-			slots: make(chan struct{}, concurrentCallsMax), idle: make(chan *callConn, idleConnsMax), lateDials: make(chan struct{}, lateDialsMax),
+			mesh:      m,
+			to:        key.to,
+			slots:     make(chan struct{}, concurrentCallsMax),
+			idle:      make(chan *callConn, idleConnsMax),
+			lateDials: make(chan struct{}, lateDialsMax),
 		}
 		m.pools[key] = p
 	}

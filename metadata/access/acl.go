@@ -141,8 +141,13 @@ func patternKey(resource ResourceType, pattern PatternType, name string) []byte 
 
 func readACL(key, _ *varint.Reader) ACL {
 	return ACL{
-		Resource: ResourceType(key.Byte()), Pattern: PatternType(key.Byte()), Name: key.String(), Principal: key.String(),
-		Host: key.String(), Operation: Operation(key.Byte()), Permission: Permission(key.Byte()),
+		Resource:   ResourceType(key.Byte()),
+		Pattern:    PatternType(key.Byte()),
+		Name:       key.String(),
+		Principal:  key.String(),
+		Host:       key.String(),
+		Operation:  Operation(key.Byte()),
+		Permission: Permission(key.Byte()),
 	}
 }
 

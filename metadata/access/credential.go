@@ -107,8 +107,12 @@ func credentialKey(user string, m Mechanism) []byte {
 
 func readCredential(key, value *varint.Reader) Credential {
 	return Credential{
-		User: key.String(), Mechanism: Mechanism(key.Byte()), Iterations: value.Int32(),
-		Salt: []byte(value.String()), StoredKey: []byte(value.String()), ServerKey: []byte(value.String()),
+		User:       key.String(),
+		Mechanism:  Mechanism(key.Byte()),
+		Iterations: value.Int32(),
+		Salt:       []byte(value.String()),
+		StoredKey:  []byte(value.String()),
+		ServerKey:  []byte(value.String()),
 	}
 }
 

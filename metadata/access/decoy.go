@@ -127,8 +127,11 @@ func (d DecoyCredentials) Credential(user string, m Mechanism) Credential {
 	}
 	none := make([]byte, m.Hash()().Size())
 	return Credential{
-		Mechanism: m, Iterations: chooseByHash(counts, MinIterations, random), StoredKey: none, ServerKey: none,
-		Salt: form.generate(func(n int) []byte { return random(m.String()+string(form), n) }),
+		Mechanism:  m,
+		Iterations: chooseByHash(counts, MinIterations, random),
+		StoredKey:  none,
+		ServerKey:  none,
+		Salt:       form.generate(func(n int) []byte { return random(m.String()+string(form), n) }),
 	}
 }
 

@@ -134,8 +134,15 @@ func (e *Edit) link(ctx Context, kept []Segment, ev AdoptedEvent) error {
 	sum, list := &e.Summary, kept
 	for _, s := range ev.Segments {
 		list = append(list, Segment{
-			SegmentSpan: s.SegmentSpan, StartEpoch: ev.LeaderEpoch, Object: s.Object, State: Live, DeadlineMs: ctx.NowMs, ChangedMs: ctx.NowMs,
-			PrefixMaxTimestamp: s.Object.MaxTimestamp, UploadedMs: cmp.Or(s.UploadedMs, ctx.NowMs), Generation: sum.Generation,
+			SegmentSpan:        s.SegmentSpan,
+			StartEpoch:         ev.LeaderEpoch,
+			Object:             s.Object,
+			State:              Live,
+			DeadlineMs:         ctx.NowMs,
+			ChangedMs:          ctx.NowMs,
+			PrefixMaxTimestamp: s.Object.MaxTimestamp,
+			UploadedMs:         cmp.Or(s.UploadedMs, ctx.NowMs),
+			Generation:         sum.Generation,
 		})
 	}
 	slices.SortFunc(list, func(a, b Segment) int { return cmp.Compare(a.Base, b.Base) })

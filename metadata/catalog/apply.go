@@ -112,10 +112,18 @@ func applyUploadStarted(ctx Context, sum Summary, r Reader, ev StartedEvent) (Ed
 			sum.StartedCount)
 	}
 	sum.StartedCount++
-	return Edit{Summary: sum, Changed: true, Put: []Segment{{
-		SegmentSpan: sp, StartEpoch: ev.LeaderEpoch, State: Started,
-		DeadlineMs: ev.DeadlineMs, ChangedMs: ctx.NowMs, PrefixMaxTimestamp: -1,
-	}}}, nil
+	return Edit{
+		Summary: sum,
+		Changed: true,
+		Put: []Segment{{
+			SegmentSpan:        sp,
+			StartEpoch:         ev.LeaderEpoch,
+			State:              Started,
+			DeadlineMs:         ev.DeadlineMs,
+			ChangedMs:          ctx.NowMs,
+			PrefixMaxTimestamp: -1,
+		}},
+	}, nil
 }
 
 // checkUploadExtendsRemoteLog returns an error unless the segment starts exactly at the remote end offset. If allowGap is set,

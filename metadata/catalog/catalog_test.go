@@ -41,7 +41,12 @@ func (tw *twin) apply(ctx Context, ev Event) {
 	case StartedEvent:
 		if tw.find(ev.Span.ID) == nil {
 			tw.segments = append(tw.segments, Segment{
-				SegmentSpan: ev.Span, StartEpoch: ev.LeaderEpoch, State: Started, DeadlineMs: ev.DeadlineMs, ChangedMs: ctx.NowMs, PrefixMaxTimestamp: -1,
+				SegmentSpan:        ev.Span,
+				StartEpoch:         ev.LeaderEpoch,
+				State:              Started,
+				DeadlineMs:         ev.DeadlineMs,
+				ChangedMs:          ctx.NowMs,
+				PrefixMaxTimestamp: -1,
 			})
 		}
 	case PublishedEvent:
@@ -113,18 +118,37 @@ func draw(t *rapid.T, ctx Context, w *twin, n int) Event {
 	switch rapid.IntRange(0, 9).Draw(t, "event") {
 	case 0, 1, 2:
 		base := w.remoteEnd + cluster.Offset(rapid.SampledFrom([]int64{0, 0, 0, 0, -1, 1}).Draw(t, "base"))
-		return StartedEvent{LeaderEpoch: epoch, DeadlineMs: ctx.NowMs + 20, Span: request.SegmentSpan{
-			ID: id(n), Base: base, End: base + cluster.Offset(rapid.Int64Range(0, 9).Draw(t, "len")), LeaderEpoch: epoch, Location: "l", Key: "k",
-		}}
+		return StartedEvent{
+			LeaderEpoch: epoch,
+			DeadlineMs:  ctx.NowMs + 20,
+			Span: request.SegmentSpan{
+				ID:          id(n),
+				Base:        base,
+				End:         base + cluster.Offset(rapid.Int64Range(0, 9).Draw(t, "len")),
+				LeaderEpoch: epoch,
+				Location:    "l",
+				Key:         "k",
+			},
+		}
 	case 3, 4, 5:
 		first := w.lastEpoch + cluster.LeaderEpoch(rapid.Int32Range(0, 1).Draw(t, "first"))
 		if len(w.segments) > 0 {
 			old = w.segments[len(w.segments)-1].ID
 		}
-		return PublishedEvent{LeaderEpoch: epoch, ID: old, Object: request.ObjectSummary{
-			ObjectBytes: 30, SegmentBytes: rapid.Int64Range(0, 20).Draw(t, "bytes"), IndexPosition: 20, IndexBytes: 5, FooterBytes: 5,
-			MaxTimestamp: rapid.Int64Range(-1, 50).Draw(t, "ts"), FirstEpoch: first, LastEpoch: max(first, min(epoch, first+1)),
-		}}
+		return PublishedEvent{
+			LeaderEpoch: epoch,
+			ID:          old,
+			Object: request.ObjectSummary{
+				ObjectBytes:   30,
+				SegmentBytes:  rapid.Int64Range(0, 20).Draw(t, "bytes"),
+				IndexPosition: 20,
+				IndexBytes:    5,
+				FooterBytes:   5,
+				MaxTimestamp:  rapid.Int64Range(-1, 50).Draw(t, "ts"),
+				FirstEpoch:    first,
+				LastEpoch:     max(first, min(epoch, first+1)),
+			},
+		}
 	case 6:
 		return AbandonedEvent{LeaderEpoch: epoch, ID: old}
 	case 7, 8:

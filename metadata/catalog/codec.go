@@ -161,8 +161,12 @@ func AppendSpan(b []byte, s request.SegmentSpan) []byte {
 // ReadSpan reads what AppendSpan wrote.
 func ReadSpan(r *varint.Reader) request.SegmentSpan {
 	return request.SegmentSpan{
-		ID: r.ID(), Base: cluster.Offset(r.Int()), End: cluster.Offset(r.Int()),
-		LeaderEpoch: cluster.LeaderEpoch(r.Int32()), Location: r.String(), Key: r.String(),
+		ID:          r.ID(),
+		Base:        cluster.Offset(r.Int()),
+		End:         cluster.Offset(r.Int()),
+		LeaderEpoch: cluster.LeaderEpoch(r.Int32()),
+		Location:    r.String(),
+		Key:         r.String(),
 	}
 }
 

@@ -15,17 +15,40 @@ import (
 
 var (
 	sampleSegment = Segment{
-		SegmentSpan: request.SegmentSpan{ID: cluster.SegmentID{1, 2, 3}, Base: 100, End: 250, LeaderEpoch: 7, Location: "loc", Key: "p/loc/x/t/0/100.seg"},
-		StartEpoch:  7, State: Live, DeadlineMs: 1_700_000_600_000, ChangedMs: 1_700_000_000_000, PrefixMaxTimestamp: 1_700_000_000_001,
-		UploadedMs: 1_700_000_000_000,
+		SegmentSpan:        request.SegmentSpan{ID: cluster.SegmentID{1, 2, 3}, Base: 100, End: 250, LeaderEpoch: 7, Location: "loc", Key: "p/loc/x/t/0/100.seg"},
+		StartEpoch:         7,
+		State:              Live,
+		DeadlineMs:         1_700_000_600_000,
+		ChangedMs:          1_700_000_000_000,
+		PrefixMaxTimestamp: 1_700_000_000_001,
+		UploadedMs:         1_700_000_000_000,
 		Object: request.ObjectSummary{
-			ObjectBytes: 16 << 20, SegmentBytes: 16<<20 - 5000, IndexPosition: 16<<20 - 5000, IndexBytes: 4900, FooterBytes: 100,
-			MinTimestamp: -1, MaxTimestamp: 1_700_000_000_001, RecordCount: 150, FirstEpoch: 6, LastEpoch: 7, FormatVersion: 1, CRC32C: 0xdeadbeef,
+			ObjectBytes:   16 << 20,
+			SegmentBytes:  16<<20 - 5000,
+			IndexPosition: 16<<20 - 5000,
+			IndexBytes:    4900,
+			FooterBytes:   100,
+			MinTimestamp:  -1,
+			MaxTimestamp:  1_700_000_000_001,
+			RecordCount:   150,
+			FirstEpoch:    6,
+			LastEpoch:     7,
+			FormatVersion: 1,
+			CRC32C:        0xdeadbeef,
 		},
 	}
 	sampleSummary = Summary{
-		LogStart: 5, RemoteEnd: 250, Location: "loc", LiveCount: 2, LiveBytes: 3, LiveSegmentBytes: 4, StartedCount: 1,
-		DeadCount: 6, DeadBytes: 7, MaxTimestamp: 8, LastEpoch: 9,
+		LogStart:         5,
+		RemoteEnd:        250,
+		Location:         "loc",
+		LiveCount:        2,
+		LiveBytes:        3,
+		LiveSegmentBytes: 4,
+		StartedCount:     1,
+		DeadCount:        6,
+		DeadBytes:        7,
+		MaxTimestamp:     8,
+		LastEpoch:        9,
 	}
 	sampleDeleted = DeletedTopic{Topic: cluster.TopicID{4}, Name: "t", Partitions: 3, DeletedMs: 12}
 )

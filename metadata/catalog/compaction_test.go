@@ -162,8 +162,19 @@ func TestResetTakesAManifestWhole(t *testing.T) {
 			accepted(t, table, verdictContext, ev)
 		}
 		require.Equal(t, Summary{
-			LogStart: 12, RemoteEnd: 40, Location: "l", LiveCount: 2, LiveBytes: 60, LiveSegmentBytes: 40, StartedCount: 1,
-			DeadCount: 1, DeadBytes: 30, MaxTimestamp: -1, LastEpoch: 2, Generation: 7, Floor: 40,
+			LogStart:         12,
+			RemoteEnd:        40,
+			Location:         "l",
+			LiveCount:        2,
+			LiveBytes:        60,
+			LiveSegmentBytes: 40,
+			StartedCount:     1,
+			DeadCount:        1,
+			DeadBytes:        30,
+			MaxTimestamp:     -1,
+			LastEpoch:        2,
+			Generation:       7,
+			Floor:            40,
 		}, table.Summary)
 	}
 }

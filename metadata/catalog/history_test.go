@@ -52,9 +52,17 @@ func TestHistoriesKeepTheInvariants(t *testing.T) {
 
 func (h *history) start(base, end cluster.Offset, rewrite bool) StartedEvent {
 	h.serial++
-	return StartedEvent{LeaderEpoch: h.ctx.LeaderEpoch, DeadlineMs: h.ctx.NowMs + 50, Rewrite: rewrite, Span: request.SegmentSpan{
-		ID: id(h.serial), Base: base, End: end, Key: "k",
-	}}
+	return StartedEvent{
+		LeaderEpoch: h.ctx.LeaderEpoch,
+		DeadlineMs:  h.ctx.NowMs + 50,
+		Rewrite:     rewrite,
+		Span: request.SegmentSpan{
+			ID:   id(h.serial),
+			Base: base,
+			End:  end,
+			Key:  "k",
+		},
+	}
 }
 
 func (h *history) next() []Event {

@@ -66,8 +66,13 @@ func applySegmentRestored(ctx Context, sum Summary, r Reader, ev RestoredEvent) 
 		e.Summary.addToTotals(old, -1)
 	}
 	err = e.appendLiveSegment(ctx, Segment{
-		SegmentSpan: found.SegmentSpan, StartEpoch: ev.LeaderEpoch, Object: found.Object, DeadlineMs: ctx.NowMs,
-		UploadedMs: cmp.Or(found.UploadedMs, ctx.NowMs), FilteredAt: found.FilteredAt, Generation: found.Generation,
+		SegmentSpan: found.SegmentSpan,
+		StartEpoch:  ev.LeaderEpoch,
+		Object:      found.Object,
+		DeadlineMs:  ctx.NowMs,
+		UploadedMs:  cmp.Or(found.UploadedMs, ctx.NowMs),
+		FilteredAt:  found.FilteredAt,
+		Generation:  found.Generation,
 	}, ev.LeaderEpoch)
 	if err != nil {
 		return Edit{}, err

@@ -32,7 +32,14 @@ func started(n int, base, end cluster.Offset) StartedEvent {
 // object is as close to every bound of CheckObject as it may be.
 func object(change func(*request.ObjectSummary)) request.ObjectSummary {
 	o := request.ObjectSummary{
-		ObjectBytes: 30, SegmentBytes: 20, IndexPosition: 20, IndexBytes: 6, FooterBytes: 4, MaxTimestamp: -1, FirstEpoch: 2, LastEpoch: 3,
+		ObjectBytes:   30,
+		SegmentBytes:  20,
+		IndexPosition: 20,
+		IndexBytes:    6,
+		FooterBytes:   4,
+		MaxTimestamp:  -1,
+		FirstEpoch:    2,
+		LastEpoch:     3,
 	}
 	if change != nil {
 		change(&o)

@@ -203,8 +203,11 @@ var recordReaders = map[Kind]func(*varint.Reader) Record{
 	KindNodeUnregistered: func(r *varint.Reader) Record { return NodeUnregistered{ID: readBroker(r)} },
 	KindBrokerState: func(r *varint.Reader) Record {
 		return BrokerState{
-			ID: readBroker(r), Epoch: cluster.BrokerEpoch(r.Int()), Fenced: r.Bool(), ShuttingDown: r.Bool(),
-			OfflineDirs: ReadDirs(r),
+			ID:           readBroker(r),
+			Epoch:        cluster.BrokerEpoch(r.Int()),
+			Fenced:       r.Bool(),
+			ShuttingDown: r.Bool(),
+			OfflineDirs:  ReadDirs(r),
 		}
 	},
 	KindBrokerUnregistered: func(r *varint.Reader) Record {
@@ -212,8 +215,13 @@ var recordReaders = map[Kind]func(*varint.Reader) Record{
 	},
 	KindTopicCreated: func(r *varint.Reader) Record {
 		return TopicCreated{
-			ID: r.ID(), Name: r.String(), Partitions: r.Int32(), Configs: ReadStrings(r),
-			TieredByDefault: r.Bool(), Internal: r.Bool(), CreatedMs: r.Int(),
+			ID:              r.ID(),
+			Name:            r.String(),
+			Partitions:      r.Int32(),
+			Configs:         ReadStrings(r),
+			TieredByDefault: r.Bool(),
+			Internal:        r.Bool(),
+			CreatedMs:       r.Int(),
 		}
 	},
 	KindPartitionsAdded:   readPartitionsAdded,
@@ -257,8 +265,13 @@ func appendBrokerRegistered(b []byte, v BrokerRegistered) []byte {
 
 func readBrokerRegistered(r *varint.Reader) Record {
 	return BrokerRegistered{
-		ID: readBroker(r), Incarnation: r.ID(), Listeners: ReadListeners(r), Rack: r.String(),
-		LogDirs: ReadDirs(r), Features: ReadRanges(r), Unclean: r.Bool(),
+		ID:          readBroker(r),
+		Incarnation: r.ID(),
+		Listeners:   ReadListeners(r),
+		Rack:        r.String(),
+		LogDirs:     ReadDirs(r),
+		Features:    ReadRanges(r),
+		Unclean:     r.Bool(),
 	}
 }
 
@@ -280,7 +293,10 @@ func readPartitionsAdded(r *varint.Reader) Record {
 	v := PartitionsAdded{Topic: r.ID(), First: r.Int32(), Total: r.Int32()}
 	for range r.Count(4) {
 		v.Partitions = append(v.Partitions, NewPartition{
-			Leader: readBroker(r), Replicas: ReadBrokers(r), ISR: ReadBrokers(r), Dirs: ReadDirs(r),
+			Leader:   readBroker(r),
+			Replicas: ReadBrokers(r),
+			ISR:      ReadBrokers(r),
+			Dirs:     ReadDirs(r),
 		})
 	}
 	return v
@@ -305,9 +321,13 @@ func readPartitionsChanged(r *varint.Reader) Record {
 	v := PartitionsChanged{Topic: r.ID()}
 	for range r.Count(7) {
 		v.Changes = append(v.Changes, PartitionChange{
-			Partition: r.Int32(), PartitionEpoch: cluster.PartitionEpoch(r.Int32()),
-			Leader: readBroker(r), LeaderEpoch: readEpoch(r),
-			ISR: ReadBrokers(r), ELR: ReadBrokers(r), LastKnownELR: ReadBrokers(r),
+			Partition:      r.Int32(),
+			PartitionEpoch: cluster.PartitionEpoch(r.Int32()),
+			Leader:         readBroker(r),
+			LeaderEpoch:    readEpoch(r),
+			ISR:            ReadBrokers(r),
+			ELR:            ReadBrokers(r),
+			LastKnownELR:   ReadBrokers(r),
 		})
 	}
 	return v

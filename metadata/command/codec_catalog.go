@@ -51,7 +51,11 @@ func appendRestoredSegment(b []byte, s request.RestoredSegment) []byte {
 
 func readRestoredSegment(r *varint.Reader) request.RestoredSegment {
 	return request.RestoredSegment{
-		SegmentSpan: catalog.ReadSpan(r), Object: readObjectSummaryWithFlags(r), FilteredAt: readOffset(r), Generation: r.Int(), UploadedMs: r.Int(),
+		SegmentSpan: catalog.ReadSpan(r),
+		Object:      readObjectSummaryWithFlags(r),
+		FilteredAt:  readOffset(r),
+		Generation:  r.Int(),
+		UploadedMs:  r.Int(),
 	}
 }
 
@@ -84,7 +88,11 @@ func readSegmentsRemovedEvent(r *varint.Reader) catalog.Event {
 
 func readSegmentsSwappedEvent(r *varint.Reader) catalog.Event {
 	return catalog.SwappedEvent{
-		LeaderEpoch: readEpoch(r), Inputs: readSegmentIDs(r), Output: r.ID(), Object: readObjectSummaryWithFlags(r), FilteredAt: readOffset(r),
+		LeaderEpoch: readEpoch(r),
+		Inputs:      readSegmentIDs(r),
+		Output:      r.ID(),
+		Object:      readObjectSummaryWithFlags(r),
+		FilteredAt:  readOffset(r),
 	}
 }
 

@@ -44,8 +44,12 @@ func readVersion2Fields(r *varint.Reader, rec Record) Record {
 		for n := range v.Changes {
 			if r.Bool() {
 				v.Changes[n].Layout = &Layout{
-					Replicas: ReadBrokers(r), Dirs: ReadDirs(r), Adding: ReadBrokers(r), Removing: ReadBrokers(r),
-					OutOfSync: ReadCopies(r), MinISR: r.Int32(),
+					Replicas:  ReadBrokers(r),
+					Dirs:      ReadDirs(r),
+					Adding:    ReadBrokers(r),
+					Removing:  ReadBrokers(r),
+					OutOfSync: ReadCopies(r),
+					MinISR:    r.Int32(),
 				}
 			}
 		}
@@ -112,8 +116,12 @@ func AppendMovement(b []byte, m request.Movement) []byte {
 // ReadMovement reads what AppendMovement wrote.
 func ReadMovement(r *varint.Reader) request.Movement {
 	m := request.Movement{
-		Rebalancing: r.Bool(), Rate: r.Int(), Drained: ReadBrokers(r), Voters: r.Int32(),
-		Balanced: ReadBrokers(r), Cordoned: ReadDirs(r),
+		Rebalancing: r.Bool(),
+		Rate:        r.Int(),
+		Drained:     ReadBrokers(r),
+		Voters:      r.Int32(),
+		Balanced:    ReadBrokers(r),
+		Cordoned:    ReadDirs(r),
 	}
 	for range r.Count(19) {
 		m.Moving = append(m.Moving, request.Move{Partition: readTopicPartition(r), From: ReadBrokers(r), To: ReadBrokers(r)})

@@ -41,8 +41,12 @@ func bucketKeys() []Key {
 
 func (v values) bucket() Bucket {
 	return Bucket{
-		Linger: v.ms("bucket.write.linger.ms"), MaxBytes: int(v.int64("bucket.write.max.bytes")), MinBytes: int(v.int64("bucket.write.min.bytes")),
-		Timeout: v.ms("bucket.write.timeout.ms"), BufferBytes: int(v.bytes("bucket.write.buffer.bytes")), Retention: v.timeout("bucket.write.retention.ms"),
-		Adaptive: v.bool("bucket.write.adaptive.enable"),
+		Linger:      v.ms("bucket.write.linger.ms"),
+		MaxBytes:    int(v.int64("bucket.write.max.bytes")),
+		MinBytes:    int(v.int64("bucket.write.min.bytes")),
+		Timeout:     v.ms("bucket.write.timeout.ms"),
+		BufferBytes: int(v.bytes("bucket.write.buffer.bytes")),
+		Retention:   v.timeout("bucket.write.retention.ms"),
+		Adaptive:    v.bool("bucket.write.adaptive.enable"),
 	}
 }

@@ -38,7 +38,11 @@ func EffectiveCleaner(l Layers) Cleaner {
 	enabled, _ := l.brokerValue("log.cleaner.enable").(bool)
 	rate, _ := l.brokerValue("log.cleaner.io.max.bytes.per.second").(float64)
 	return Cleaner{
-		Enabled: enabled, Threads: int32(l.BrokerInt("log.cleaner.threads")), Backoff: min(duration(l.BrokerInt("log.cleaner.backoff.ms")), configuredTimeoutMax),
-		DedupeBytes: l.BrokerInt("log.cleaner.dedupe.buffer.size"), BufferBytes: int32(l.BrokerInt("log.cleaner.io.buffer.size")), BytesPerSecond: rate,
+		Enabled:        enabled,
+		Threads:        int32(l.BrokerInt("log.cleaner.threads")),
+		Backoff:        min(duration(l.BrokerInt("log.cleaner.backoff.ms")), configuredTimeoutMax),
+		DedupeBytes:    l.BrokerInt("log.cleaner.dedupe.buffer.size"),
+		BufferBytes:    int32(l.BrokerInt("log.cleaner.io.buffer.size")),
+		BytesPerSecond: rate,
 	}
 }

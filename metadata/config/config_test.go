@@ -40,11 +40,20 @@ func TestTablesAreSound(t *testing.T) {
 // that Apache Kafka 4.4 has.
 func TestKafkaKeysAreKnown(t *testing.T) {
 	ourDefault := map[string]bool{
-		"node.id": true, "broker.id": true, "process.roles": true, "controller.quorum.voters": true,
-		"log.dir": true, "log.dirs": true, "metadata.log.dir": true, "listeners": true,
-		"listener.security.protocol.map": true, "log.local.retention.bytes": true,
-		"controller.listener.names": true, "remote.log.reader.threads": true,
-		"socket.send.buffer.bytes": true, "socket.receive.buffer.bytes": true,
+		"node.id":                        true,
+		"broker.id":                      true,
+		"process.roles":                  true,
+		"controller.quorum.voters":       true,
+		"log.dir":                        true,
+		"log.dirs":                       true,
+		"metadata.log.dir":               true,
+		"listeners":                      true,
+		"listener.security.protocol.map": true,
+		"log.local.retention.bytes":      true,
+		"controller.listener.names":      true,
+		"remote.log.reader.threads":      true,
+		"socket.send.buffer.bytes":       true,
+		"socket.receive.buffer.bytes":    true,
 	}
 	forLines(t, "testdata/kafka_keys.txt", func(f []string) {
 		scope, name, typ, dflt := f[0], f[1], f[2], f[3]
@@ -138,13 +147,34 @@ func TestPrecedence(t *testing.T) {
 func TestDefaults(t *testing.T) {
 	e := EffectiveTopic(Layers{})
 	require.Equal(t, Topic{
-		CleanupPolicy: CleanupDelete, RetentionTime: 168 * time.Hour, RetentionBytes: Unlimited,
-		LocalRetentionTime: 168 * time.Hour, LocalRetentionBytes: Unlimited,
-		TierCopyLagBytes: -1, TierCopyMaxLag: time.Hour, SegmentBytes: 1 << 30, SegmentAge: 168 * time.Hour, IndexBytes: 10 << 20, IndexInterval: 4096,
-		FlushMessages: Unlimited, FlushInterval: Forever, MaxMessageBytes: 1048588,
-		TimestampBeforeMax: Forever, TimestampAfterMax: time.Hour, CompressionType: "producer", GzipLevel: -1, LZ4Level: 9, ZstdLevel: 3,
-		MaxDecompressedBytes: 2147483639, MinInsyncReplicas: 1, DeleteRetention: 24 * time.Hour,
-		MaxCompactionLag: Forever, MinCleanableDirtyRatio: 0.5, FileDeleteDelay: time.Minute, ProducerIDExpiration: 24 * time.Hour, VerifyTransactions: true,
+		CleanupPolicy:          CleanupDelete,
+		RetentionTime:          168 * time.Hour,
+		RetentionBytes:         Unlimited,
+		LocalRetentionTime:     168 * time.Hour,
+		LocalRetentionBytes:    Unlimited,
+		TierCopyLagBytes:       -1,
+		TierCopyMaxLag:         time.Hour,
+		SegmentBytes:           1 << 30,
+		SegmentAge:             168 * time.Hour,
+		IndexBytes:             10 << 20,
+		IndexInterval:          4096,
+		FlushMessages:          Unlimited,
+		FlushInterval:          Forever,
+		MaxMessageBytes:        1048588,
+		TimestampBeforeMax:     Forever,
+		TimestampAfterMax:      time.Hour,
+		CompressionType:        "producer",
+		GzipLevel:              -1,
+		LZ4Level:               9,
+		ZstdLevel:              3,
+		MaxDecompressedBytes:   2147483639,
+		MinInsyncReplicas:      1,
+		DeleteRetention:        24 * time.Hour,
+		MaxCompactionLag:       Forever,
+		MinCleanableDirtyRatio: 0.5,
+		FileDeleteDelay:        time.Minute,
+		ProducerIDExpiration:   24 * time.Hour,
+		VerifyTransactions:     true,
 	}, e)
 	require.Equal(t, 1, Topic{MinInsyncReplicas: 2}.MinISR(1), "RP-07")
 	require.Equal(t, 2, Topic{MinInsyncReplicas: 2}.MinISR(3), "RP-07")

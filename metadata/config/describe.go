@@ -194,8 +194,14 @@ func DescribeCluster(overrides map[string]string) []Value {
 		k := brokerKeyOrUnknown(name)
 		for _, s := range synonymsSetAtLevel(level{overrides, SourceDynamicAll}, []string{name}) {
 			out = append(out, Value{
-				Key: k, Name: name, Value: s.Value, Null: s.Null, Source: s.Source,
-				Sensitive: k.Sensitive(), ReadOnly: readOnly(k.Name), Synonyms: []Synonym{s},
+				Key:       k,
+				Name:      name,
+				Value:     s.Value,
+				Null:      s.Null,
+				Source:    s.Source,
+				Sensitive: k.Sensitive(),
+				ReadOnly:  readOnly(k.Name),
+				Synonyms:  []Synonym{s},
 			})
 		}
 	}

@@ -91,7 +91,9 @@ func TestDynamicValuesApply(t *testing.T) {
 	}
 	listeners := []Endpoint{{Name: "A"}, {Name: "B"}}
 	require.Equal(t, Connections{
-		Total: ConnectionLimit{5, NoConnectionLimit}, PerIP: 8, Overrides: map[string]int{"::1": 3, "::2": 0, "host": 4},
+		Total:     ConnectionLimit{5, NoConnectionLimit},
+		PerIP:     8,
+		Overrides: map[string]int{"::1": 3, "::2": 0, "host": 4},
 		Listeners: map[string]ConnectionLimit{"A": {2, NoConnectionLimit}, "B": {NoConnectionLimit, NoConnectionLimit}},
 	}, EffectiveConnections(l, listeners))
 	require.Zero(t, l.DynamicDuration(interval, time.Hour))

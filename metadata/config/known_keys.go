@@ -237,8 +237,15 @@ func unsafeKeys() []Key { return parseKeyLists(unsafeKeysByReason, Unsafe) }
 
 func parseKeyLists(groups []struct{ reason, keys string }, effect Effect) []Key {
 	types := map[string]Type{
-		"BOOLEAN": Bool, "STRING": String, "INT": Int, "SHORT": Short, "LONG": Long, "DOUBLE": Double,
-		"LIST": List, "CLASS": Class, "PASSWORD": Password,
+		"BOOLEAN":  Bool,
+		"STRING":   String,
+		"INT":      Int,
+		"SHORT":    Short,
+		"LONG":     Long,
+		"DOUBLE":   Double,
+		"LIST":     List,
+		"CLASS":    Class,
+		"PASSWORD": Password,
 	}
 	modes := map[string]Dynamic{"cluster": ClusterWide, "broker": PerBroker, "listener": PerListener}
 	var keys []Key

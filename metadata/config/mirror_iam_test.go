@@ -9,9 +9,19 @@ import (
 func TestMirrorIAMAllowsOnlyListedHosts(t *testing.T) {
 	allowed := MirrorIAM{Hosts: []string{"*.Shop.example.com", "*-abc.c1.example.com", "one.example.com.", "127.0.0.1", "::1"}}
 	for host, want := range map[string]bool{
-		"b-1.shop.example.com": true, "B-2.SHOP.example.com.": true, "b7-abc.c1.example.com": true, "one.example.com": true, "127.0.0.1": true, "::1": true,
-		"shop.example.com": false, "a.b-1.shop.example.com": false, "b-1.shop.example.com.example.net": false, "b-1.myshop.example.com": false,
-		"b7-abd.c1.example.com": false, "127.0.0.10": false, "": false,
+		"b-1.shop.example.com":             true,
+		"B-2.SHOP.example.com.":            true,
+		"b7-abc.c1.example.com":            true,
+		"one.example.com":                  true,
+		"127.0.0.1":                        true,
+		"::1":                              true,
+		"shop.example.com":                 false,
+		"a.b-1.shop.example.com":           false,
+		"b-1.shop.example.com.example.net": false,
+		"b-1.myshop.example.com":           false,
+		"b7-abd.c1.example.com":            false,
+		"127.0.0.10":                       false,
+		"":                                 false,
 	} {
 		require.Equal(t, want, allowed.AllowsHost(host), host)
 		require.False(t, MirrorIAM{}.AllowsHost(host), host)

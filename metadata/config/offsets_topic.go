@@ -28,8 +28,11 @@ func offsetsTopicKeys() []Key {
 func parseOffsetsTopic(b *Broker, v values) error {
 	_, set := v["offsets.topic.replication.factor"]
 	b.OffsetsTopic = OffsetsTopic{
-		Partitions: v.int32("offsets.topic.num.partitions"), Replication: int16(v.int64("offsets.topic.replication.factor")),
-		ReplicationSet: set, SegmentBytes: v.int32("offsets.topic.segment.bytes"), Codec: int8(v.int64("offsets.topic.compression.codec")),
+		Partitions:     v.int32("offsets.topic.num.partitions"),
+		Replication:    int16(v.int64("offsets.topic.replication.factor")),
+		ReplicationSet: set,
+		SegmentBytes:   v.int32("offsets.topic.segment.bytes"),
+		Codec:          int8(v.int64("offsets.topic.compression.codec")),
 	}
 	return nil
 }

@@ -144,9 +144,12 @@ func checkKeys(props map[string]string) (values, []Warning, []error) {
 // parseScalarFields fills in the fields that depend on a single key.
 func parseScalarFields(v values) Broker {
 	b := Broker{
-		Static: v,
-		Roles:  v.list("process.roles"), Rack: v.text("broker.rack"),
-		LogFormat: v.text("log.format"), LogLevel: v.text("log.level"), ReadyFile: v.text("ready.file"),
+		Static:    v,
+		Roles:     v.list("process.roles"),
+		Rack:      v.text("broker.rack"),
+		LogFormat: v.text("log.format"),
+		LogLevel:  v.text("log.level"),
+		ReadyFile: v.text("ready.file"),
 
 		AutoCreateTopics:     v.bool("auto.create.topics.enable"),
 		DeleteTopicEnable:    v.bool("delete.topic.enable"),
@@ -252,7 +255,9 @@ func parseStore(b *Broker, v values) error {
 	s.KMSKeyID = v.text("remote.store.kms.key.id")
 	s.Prices, b.Bucket = v.prices(), v.bucket()
 	b.Cache = Cache{
-		Dir: v.text("remote.cache.dir"), LimitBytes: v.bytes("remote.cache.size.bytes"), ChunkBytes: v.bytes("remote.chunk.size.bytes"),
+		Dir:        v.text("remote.cache.dir"),
+		LimitBytes: v.bytes("remote.cache.size.bytes"),
+		ChunkBytes: v.bytes("remote.chunk.size.bytes"),
 	}
 	s.Explicit = s.URL != ""
 	b.TierByDefault, b.TierCompactedByDefault = s.Explicit, v.bool("log.remote.storage.compacted.enable")

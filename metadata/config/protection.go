@@ -32,9 +32,13 @@ type Retention struct {
 // EffectiveRetention is the part of EffectiveTopic that decides which records a topic keeps.
 func EffectiveRetention(l Layers) Retention {
 	r := Retention{
-		policy: cleanupPolicyOf(l), age: l.ms("retention.ms"), bytes: sizeOrUnlimited(l.int("retention.bytes")),
-		uncompacted: l.ms("min.compaction.lag.ms"), tombstones: l.ms("delete.retention.ms"),
-		tiered: l.bool("remote.storage.enable"), tierDeletion: l.bool("remote.log.delete.on.disable"),
+		policy:       cleanupPolicyOf(l),
+		age:          l.ms("retention.ms"),
+		bytes:        sizeOrUnlimited(l.int("retention.bytes")),
+		uncompacted:  l.ms("min.compaction.lag.ms"),
+		tombstones:   l.ms("delete.retention.ms"),
+		tiered:       l.bool("remote.storage.enable"),
+		tierDeletion: l.bool("remote.log.delete.on.disable"),
 	}
 	r.compacts = r.policy.Compact() && (!r.tiered || l.topicSetsCompact())
 	return r

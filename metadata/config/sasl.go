@@ -219,16 +219,22 @@ func parseSASLMechanism(listener, mechanism string, v values) (SASLMechanism, er
 	}
 	text := func(key string) string { return v.text(oauthPrefix + key) }
 	return SASLMechanism{
-		JAASKey: jaasKey, JAAS: v[jaasKey], SessionMax: max(v.timeout("connections.max.reauth.ms"), 0),
+		JAASKey:    jaasKey,
+		JAAS:       v[jaasKey],
+		SessionMax: max(v.timeout("connections.max.reauth.ms"), 0),
 		OAuth: OAuth{
-			KeysURL: text("jwks.endpoint.url"), Issuer: text("expected.issuer"), SubjectClaim: text("sub.claim.name"),
+			KeysURL:      text("jwks.endpoint.url"),
+			Issuer:       text("expected.issuer"),
+			SubjectClaim: text("sub.claim.name"),
 			Audiences:    v.list(oauthPrefix + "expected.audience"),
 			Skew:         max(time.Duration(v.int64(oauthPrefix+"clock.skew.seconds"))*time.Second, 0),
 			Refresh:      max(v.timeout(oauthPrefix+"jwks.endpoint.refresh.ms"), time.Second),
 			RetryFirst:   max(v.timeout(oauthPrefix+"jwks.endpoint.retry.backoff.ms"), time.Millisecond),
 			RetryLongest: max(v.timeout(oauthPrefix+"jwks.endpoint.retry.backoff.max.ms"), 100*time.Millisecond),
-			TokenURL:     text("token.endpoint.url"), Scope: text("scope"),
-			ClientID: text("client.credentials.client.id"), ClientSecret: text("client.credentials.client.secret"),
+			TokenURL:     text("token.endpoint.url"),
+			Scope:        text("scope"),
+			ClientID:     text("client.credentials.client.id"),
+			ClientSecret: text("client.credentials.client.secret"),
 		},
 	}, nil
 }

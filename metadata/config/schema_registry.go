@@ -75,10 +75,19 @@ func parseSchemaRegistry(b *Broker, v values) (err error) {
 // defaults are. No record expires, in either tier.
 func SchemasTopicConfigs(tiered bool) map[string]string {
 	configs := map[string]string{
-		"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1", "local.retention.ms": "-1", "local.retention.bytes": "-1",
-		"flush.messages": "1", "unclean.leader.election.enable": "false", "compression.type": "producer",
-		"max.message.bytes": "33554432", "segment.bytes": "67108864",
-		"remote.copy.max.lag.ms": "10000", "remote.copy.lag.ms": "0", "remote.copy.lag.bytes": "0",
+		"cleanup.policy":                 "delete",
+		"retention.ms":                   "-1",
+		"retention.bytes":                "-1",
+		"local.retention.ms":             "-1",
+		"local.retention.bytes":          "-1",
+		"flush.messages":                 "1",
+		"unclean.leader.election.enable": "false",
+		"compression.type":               "producer",
+		"max.message.bytes":              "33554432",
+		"segment.bytes":                  "67108864",
+		"remote.copy.max.lag.ms":         "10000",
+		"remote.copy.lag.ms":             "0",
+		"remote.copy.lag.bytes":          "0",
 	}
 	if tiered {
 		configs["remote.storage.enable"] = "true"

@@ -11,9 +11,17 @@ func TestShareSettingsHaveDefaultsAndBounds(t *testing.T) {
 	b, _, err := ParseBroker(m("group.share.delivery.count.limit", "3", "group.share.retry.backoff.ms", "10"))
 	require.NoError(t, err)
 	want := ShareGroup{
-		SessionTimeout: 45 * time.Second, HeartbeatInterval: 5 * time.Second, AssignmentInterval: time.Second, LockDuration: 30 * time.Second,
-		RetryBackoff: 10 * time.Millisecond, RetryBackoffMax: time.Minute, DeliveryLimit: 3, MaxRecordLocks: 2000,
-		Reset: "latest", RenewEnabled: true, DeadLetterPrefix: "dlq.",
+		SessionTimeout:     45 * time.Second,
+		HeartbeatInterval:  5 * time.Second,
+		AssignmentInterval: time.Second,
+		LockDuration:       30 * time.Second,
+		RetryBackoff:       10 * time.Millisecond,
+		RetryBackoffMax:    time.Minute,
+		DeliveryLimit:      3,
+		MaxRecordLocks:     2000,
+		Reset:              "latest",
+		RenewEnabled:       true,
+		DeadLetterPrefix:   "dlq.",
 	}
 	require.Equal(t, want, b.Groups.Share.Effective(m("share.auto.offset.reset", "stored before it was checked"), Layers{}))
 

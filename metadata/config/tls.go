@@ -81,8 +81,11 @@ func ClientTLS(props map[string]string) (keystore.Settings, error) { return read
 func readTLS(v values) (keystore.Settings, error) {
 	t := keystore.Settings{
 		KeyStore: keystore.Source{
-			Location: v.text("ssl.keystore.location"), Password: v.text("ssl.keystore.password"), KeyPassword: v.text("ssl.key.password"),
-			Key: v.text("ssl.keystore.key"), Certificates: v.text("ssl.keystore.certificate.chain"),
+			Location:     v.text("ssl.keystore.location"),
+			Password:     v.text("ssl.keystore.password"),
+			KeyPassword:  v.text("ssl.key.password"),
+			Key:          v.text("ssl.keystore.key"),
+			Certificates: v.text("ssl.keystore.certificate.chain"),
 		},
 		TrustStore: keystore.Source{Location: v.text("ssl.truststore.location"), Password: v.text("ssl.truststore.password"), Certificates: v.text("ssl.truststore.certificates")},
 		ClientAuth: cmp.Or(strings.ToLower(v.text("ssl.client.auth")), keystore.ClientAuthNone),

@@ -96,9 +96,17 @@ func TestTheDecoySeedIsStoredOnceAndRaisesNoLevel(t *testing.T) {
 
 // aclsOf selects all ACLs of a principal.
 func aclsOf(principal string) access.Filter {
-	return access.Filter{AnyName: true, AnyHost: true, ACL: access.ACL{
-		Resource: access.AnyResource, Pattern: access.AnyPattern, Principal: principal, Operation: access.AnyOperation, Permission: access.AnyPermission,
-	}}
+	return access.Filter{
+		AnyName: true,
+		AnyHost: true,
+		ACL: access.ACL{
+			Resource:   access.AnyResource,
+			Pattern:    access.AnyPattern,
+			Principal:  principal,
+			Operation:  access.AnyOperation,
+			Permission: access.AnyPermission,
+		},
+	}
 }
 
 func TestAnUnfinishedRecoveryRestoresNothingThatWasDeleted(t *testing.T) {

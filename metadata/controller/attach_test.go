@@ -20,7 +20,10 @@ func attachT(mode config.AttachMode, asOfMs int64) request.AttachTopics {
 // adoption returns the request that makes partition 0 of "t" list the given offsets in one more object.
 func (f *fleet) adoption(generation int64, base, end cluster.Offset) request.AdoptObjects {
 	return request.AdoptObjects{
-		Partition: f.tp(), LeaderEpoch: f.part().LeaderEpoch, Generation: generation, RemoteEnd: end,
+		Partition:   f.tp(),
+		LeaderEpoch: f.part().LeaderEpoch,
+		Generation:  generation,
+		RemoteEnd:   end,
 		Segments: []request.RestoredSegment{{
 			SegmentSpan: request.SegmentSpan{ID: cluster.SegmentID(cluster.NewUUID()), Base: base, End: end, Location: "source", Key: "k"},
 			Object:      request.ObjectSummary{ObjectBytes: 1, SegmentBytes: 1, IndexPosition: 1},
@@ -90,7 +93,9 @@ func TestAFrozenTopicNeverChanges(t *testing.T) {
 	require.ErrorIs(t, f.ask(request.AdvanceLogStart{Partition: f.tp(), LeaderEpoch: f.part().LeaderEpoch, Offset: 5}), request.ErrInvalidRequest)
 	require.ErrorIs(t, f.ask(request.CreatePartitions{Topics: []request.MorePartitions{{Name: "t", Total: 2}}}), request.ErrPolicyViolation)
 	for key, want := range map[string]error{
-		"retention.ms": request.ErrPolicyViolation, config.AttachModeKey: request.ErrPolicyViolation, image.RemoteStorageEnableKey: request.ErrInvalidConfig,
+		"retention.ms":               request.ErrPolicyViolation,
+		config.AttachModeKey:         request.ErrPolicyViolation,
+		image.RemoteStorageEnableKey: request.ErrInvalidConfig,
 	} {
 		require.ErrorIs(t, f.ask(request.AlterConfigs{Resources: []request.AlterConfig{{Kind: request.TopicResource, Name: "t", Ops: []request.ConfigOp{{Key: key, Value: "1"}}}}}), want, key)
 	}

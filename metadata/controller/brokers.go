@@ -192,7 +192,11 @@ func (c *Controller) proposeBrokerState(old *image.Broker, want image.Broker) er
 	}
 	c.dirty = true
 	return c.propose([]command.Record{command.BrokerState{
-		ID: old.ID, Epoch: old.Epoch, Fenced: want.Fenced, ShuttingDown: want.ShuttingDown, OfflineDirs: want.OfflineDirs,
+		ID:           old.ID,
+		Epoch:        old.Epoch,
+		Fenced:       want.Fenced,
+		ShuttingDown: want.ShuttingDown,
+		OfflineDirs:  want.OfflineDirs,
 	}})
 }
 

@@ -28,9 +28,15 @@ type changeSet struct {
 
 func (c *Controller) newChangeSet() *changeSet {
 	p := &changeSet{
-		c: c, clustered: c.img.Clustered(), brokers: map[cluster.BrokerID]*image.Broker{}, layers: c.configLayers(nil, false),
-		defaults: c.topicDefaults(), load: c.newReplicaLoad(), electionsWon: map[cluster.BrokerID]int{},
-		pack: recordPacker{limits: c.limits}, changed: map[cluster.TopicPartition]*image.Partition{},
+		c:            c,
+		clustered:    c.img.Clustered(),
+		brokers:      map[cluster.BrokerID]*image.Broker{},
+		layers:       c.configLayers(nil, false),
+		defaults:     c.topicDefaults(),
+		load:         c.newReplicaLoad(),
+		electionsWon: map[cluster.BrokerID]int{},
+		pack:         recordPacker{limits: c.limits},
+		changed:      map[cluster.TopicPartition]*image.Partition{},
 	}
 	for _, b := range c.img.Brokers() {
 		p.brokers[b.ID] = b

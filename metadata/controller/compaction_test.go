@@ -51,8 +51,10 @@ func (f *fleet) rewriteOfA() (request.StartSegment, request.SwapSegments) {
 	span := request.SegmentSpan{ID: segmentID("b"), End: 100, Key: "b"}
 	return request.StartSegment{Partition: f.tp(), Span: span, Deadline: f.now.AddDate(0, 0, 1), Rewrite: true},
 		request.SwapSegments{
-			Partition: f.tp(), Inputs: []cluster.SegmentID{segmentID("a")}, Output: span.ID,
-			Object: request.ObjectSummary{SegmentBytes: 1, IndexPosition: 1, ObjectBytes: 1, Rewritten: true},
+			Partition: f.tp(),
+			Inputs:    []cluster.SegmentID{segmentID("a")},
+			Output:    span.ID,
+			Object:    request.ObjectSummary{SegmentBytes: 1, IndexPosition: 1, ObjectBytes: 1, Rewritten: true},
 		}
 }
 
@@ -216,7 +218,9 @@ func TestTieringACompactedTopicAgainDiscardsItsOldObjects(t *testing.T) {
 	f.must(request.BeginImport{Partition: f.tp(), End: 150})
 	f.must(upload)
 	f.must(request.PublishSegment{
-		Partition: f.tp(), ID: span.ID, Object: request.ObjectSummary{SegmentBytes: 1, IndexPosition: 1, ObjectBytes: 1, Imported: true},
+		Partition: f.tp(),
+		ID:        span.ID,
+		Object:    request.ObjectSummary{SegmentBytes: 1, IndexPosition: 1, ObjectBytes: 1, Imported: true},
 	})
 	require.False(t, f.summary().Importing())
 	require.EqualValues(t, 150, f.summary().Floor)
@@ -258,7 +262,9 @@ func TestSegmentsArePublishedInOrderUpToTheFirstRefusal(t *testing.T) {
 	publish := func(names ...string) (req request.PublishSegments) {
 		for _, name := range names {
 			req.Segments = append(req.Segments, request.PublishSegment{
-				Partition: f.tp(), ID: segmentID(name), Object: request.ObjectSummary{SegmentBytes: 1, IndexPosition: 1, ObjectBytes: 1},
+				Partition: f.tp(),
+				ID:        segmentID(name),
+				Object:    request.ObjectSummary{SegmentBytes: 1, IndexPosition: 1, ObjectBytes: 1},
 			})
 		}
 		return req
@@ -280,9 +286,13 @@ func TestUploadsOverlapByThemselvesOnlyInANewCluster(t *testing.T) {
 	require.False(t, f.img.UploadsMayOverlap())
 
 	// The first command of an earlier release.
-	upgraded, _, err := image.Empty().Apply(image.Position{}, command.Command{Level: 1, ControllerEpoch: 1, Records: []command.Record{
-		command.ControllerStarted{Node: 1}, command.ClusterCreated{ClusterID: "c"}, command.FeatureSet{Name: image.VersionFeature, Level: 1},
-	}})
+	upgraded, _, err := image.Empty().Apply(image.Position{}, command.Command{
+		Level:           1,
+		ControllerEpoch: 1,
+		Records: []command.Record{
+			command.ControllerStarted{Node: 1}, command.ClusterCreated{ClusterID: "c"}, command.FeatureSet{Name: image.VersionFeature, Level: 1},
+		},
+	})
 	require.NoError(t, err)
 	require.False(t, upgraded.UploadsMayOverlap())
 	raised, _, err := upgraded.Apply(image.Position{}, command.Command{Level: 4, ControllerEpoch: 1, Sequence: 1, Records: image.MetadataLevelUpgradeRecords(4, 2)})

@@ -204,7 +204,9 @@ func (c *Controller) checkTopicConfigs(overrides map[string]string, l config.Lay
 		}
 	}
 	return wrapConfigError(request.ErrInvalidConfig, config.ValidateTopic(config.TopicCheck{
-		Layers: l, WasTiered: wasTiered, TierAvailable: true,
+		Layers:        l,
+		WasTiered:     wasTiered,
+		TierAvailable: true,
 	}))
 }
 
@@ -230,8 +232,12 @@ func (c *Controller) clearELR(t *image.Topic) []command.Record {
 	for n, p := range t.Partitions {
 		if len(p.ELR) > 0 {
 			pack.add(t.ID, command.PartitionChange{
-				Partition: int32(n), PartitionEpoch: p.PartitionEpoch + 1, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch,
-				ISR: p.ISR, LastKnownELR: p.LastKnownELR,
+				Partition:      int32(n),
+				PartitionEpoch: p.PartitionEpoch + 1,
+				Leader:         p.Leader,
+				LeaderEpoch:    p.LeaderEpoch,
+				ISR:            p.ISR,
+				LastKnownELR:   p.LastKnownELR,
 			})
 		}
 	}

@@ -26,7 +26,9 @@ type recordSizeLimits struct {
 }
 
 var defaultRecordSizeLimits = recordSizeLimits{
-	recordsBytes: command.RecordsMaxBytes, changesBytes: 32 << 10, reconcileBytes: 64 * command.RecordsMaxBytes,
+	recordsBytes:   command.RecordsMaxBytes,
+	changesBytes:   32 << 10,
+	reconcileBytes: 64 * command.RecordsMaxBytes,
 }
 
 // Catalog reads the committed catalog.
@@ -407,7 +409,11 @@ func (c *Controller) propose(records []command.Record) error {
 
 func (c *Controller) appendCommand(sequence uint64, records []command.Record) error {
 	cmd := command.Command{
-		Level: c.metadataLevelForRecords(records), ControllerEpoch: c.epoch, Sequence: sequence, TimeMs: c.wall.UnixMilli(), Records: records,
+		Level:           c.metadataLevelForRecords(records),
+		ControllerEpoch: c.epoch,
+		Sequence:        sequence,
+		TimeMs:          c.wall.UnixMilli(),
+		Records:         records,
 	}
 	img, _, err := c.img.Apply(image.Position{}, cmd)
 	if err != nil {
@@ -424,8 +430,11 @@ func (c *Controller) appendCommand(sequence uint64, records []command.Record) er
 // configLayers returns the levels of configuration that apply to a topic on this node.
 func (c *Controller) configLayers(topicOverrides map[string]string, tieredByDefault bool) config.Layers {
 	return config.Layers{
-		Topic: topicOverrides, Broker: c.img.BrokerConfig(c.cfg.Node), Cluster: c.img.BrokerConfig(cluster.NoBroker),
-		Static: c.img.WithRegisteredTopicDefaults(c.cfg.Broker.Static), TieredByDefault: tieredByDefault,
+		Topic:           topicOverrides,
+		Broker:          c.img.BrokerConfig(c.cfg.Node),
+		Cluster:         c.img.BrokerConfig(cluster.NoBroker),
+		Static:          c.img.WithRegisteredTopicDefaults(c.cfg.Broker.Static),
+		TieredByDefault: tieredByDefault,
 	}
 }
 

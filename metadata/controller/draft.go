@@ -157,12 +157,22 @@ func (d *partitionDraft) toChange() (command.PartitionChange, bool) {
 		d.LeaderEpoch++
 	}
 	change := command.PartitionChange{
-		Partition: d.number, PartitionEpoch: d.PartitionEpoch, Leader: d.Leader, LeaderEpoch: d.LeaderEpoch,
-		ISR: d.ISR, ELR: d.ELR, LastKnownELR: d.LastKnownELR,
+		Partition:      d.number,
+		PartitionEpoch: d.PartitionEpoch,
+		Leader:         d.Leader,
+		LeaderEpoch:    d.LeaderEpoch,
+		ISR:            d.ISR,
+		ELR:            d.ELR,
+		LastKnownELR:   d.LastKnownELR,
 	}
 	if !sameLayout {
 		change.Layout = &command.Layout{
-			Replicas: d.Replicas, Dirs: d.Dirs, Adding: d.Adding, Removing: d.Removing, OutOfSync: d.OutOfSync, MinISR: d.MinISR,
+			Replicas:  d.Replicas,
+			Dirs:      d.Dirs,
+			Adding:    d.Adding,
+			Removing:  d.Removing,
+			OutOfSync: d.OutOfSync,
+			MinISR:    d.MinISR,
 		}
 	}
 	return change, true
@@ -171,8 +181,13 @@ func (d *partitionDraft) toChange() (command.PartitionChange, bool) {
 // leaderEpochChange returns a change that sets p's leader epoch, increments its partition epoch and alters nothing else.
 func leaderEpochChange(partitionIndex int32, p *image.Partition, epoch cluster.LeaderEpoch) command.PartitionChange {
 	return command.PartitionChange{
-		Partition: partitionIndex, PartitionEpoch: p.PartitionEpoch + 1, Leader: p.Leader, LeaderEpoch: epoch,
-		ISR: p.ISR, ELR: p.ELR, LastKnownELR: p.LastKnownELR,
+		Partition:      partitionIndex,
+		PartitionEpoch: p.PartitionEpoch + 1,
+		Leader:         p.Leader,
+		LeaderEpoch:    epoch,
+		ISR:            p.ISR,
+		ELR:            p.ELR,
+		LastKnownELR:   p.LastKnownELR,
 	}
 }
 

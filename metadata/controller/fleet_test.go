@@ -110,8 +110,12 @@ func (f *fleet) newDir() cluster.DirectoryID {
 func (f *fleet) machine(id cluster.BrokerID) *request.RegisterBroker {
 	if f.machines[id] == nil {
 		f.machines[id] = &request.RegisterBroker{
-			Broker: id, LogDirs: []cluster.DirectoryID{f.newDir(), f.newDir()}, PreviousEpoch: cluster.NoBrokerEpoch,
-			Listeners: []request.Listener{{Name: "PLAINTEXT"}}, Features: image.SupportedFeatures(), Defaults: f.cfg.Broker.SharedDefaults(),
+			Broker:        id,
+			LogDirs:       []cluster.DirectoryID{f.newDir(), f.newDir()},
+			PreviousEpoch: cluster.NoBrokerEpoch,
+			Listeners:     []request.Listener{{Name: "PLAINTEXT"}},
+			Features:      image.SupportedFeatures(),
+			Defaults:      f.cfg.Broker.SharedDefaults(),
 		}
 	}
 	return f.machines[id]
@@ -177,8 +181,13 @@ func (f *fleet) part() *image.Partition { return f.topic("t").Partitions[0] }
 func (f *fleet) proposal(tp cluster.TopicPartition, isr ids) request.ChangeISR {
 	_, p, _ := f.img.Partition(tp)
 	return request.ChangeISR{
-		Partition: tp, Broker: p.Leader, BrokerEpoch: f.epoch(p.Leader), LeaderEpoch: p.LeaderEpoch,
-		PartitionEpoch: p.PartitionEpoch, ISR: isr, Epochs: f.epochs(isr),
+		Partition:      tp,
+		Broker:         p.Leader,
+		BrokerEpoch:    f.epoch(p.Leader),
+		LeaderEpoch:    p.LeaderEpoch,
+		PartitionEpoch: p.PartitionEpoch,
+		ISR:            isr,
+		Epochs:         f.epochs(isr),
 	}
 }
 

@@ -65,11 +65,18 @@ func newWorld(t testing.TB, props map[string]string) *world {
 		t.Fatal(err)
 	}
 	w := &world{
-		t: t, img: image.Empty(), now: time.UnixMilli(1_000_000),
-		tables: map[cluster.TopicPartition]*catalogtest.Table{}, deleted: map[cluster.TopicID]catalog.DeletedTopic{},
+		t:       t,
+		img:     image.Empty(),
+		now:     time.UnixMilli(1_000_000),
+		tables:  map[cluster.TopicPartition]*catalogtest.Table{},
+		deleted: map[cluster.TopicID]catalog.DeletedTopic{},
 	}
 	w.cfg = Config{
-		Node: 1, Broker: b, ClusterID: "cluster", Catalog: w, Rand: rand.New(rand.NewPCG(1, 2)),
+		Node:      1,
+		Broker:    b,
+		ClusterID: "cluster",
+		Catalog:   w,
+		Rand:      rand.New(rand.NewPCG(1, 2)),
 		NewID: func() (id cluster.TopicID) {
 			w.ids++
 			binary.BigEndian.PutUint64(id[8:], w.ids)
@@ -110,7 +117,10 @@ func (w *world) apply(cmd command.Command) error {
 	for _, c := range d.Topics {
 		if c.New == nil && c.Old.Tiered {
 			w.deleted[c.Old.ID] = catalog.DeletedTopic{
-				Topic: c.Old.ID, Name: c.Old.Name, Partitions: int32(len(c.Old.Partitions)), DeletedMs: cmd.TimeMs,
+				Topic:      c.Old.ID,
+				Name:       c.Old.Name,
+				Partitions: int32(len(c.Old.Partitions)),
+				DeletedMs:  cmd.TimeMs,
 			}
 		}
 	}

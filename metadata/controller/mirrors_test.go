@@ -16,7 +16,11 @@ import (
 )
 
 var createOld = request.CreateMirror{Mirror: request.Mirror{
-	Name: "old", Source: []string{"kafka.invalid:9092"}, SourceClusterID: "source", Properties: map[string]string{"sasl.jaas.config": "secret"}, ACLs: true,
+	Name:            "old",
+	Source:          []string{"kafka.invalid:9092"},
+	SourceClusterID: "source",
+	Properties:      map[string]string{"sasl.jaas.config": "secret"},
+	ACLs:            true,
 }}
 
 func sourceTopic(name string, partitions int32) request.MirrorTopic {

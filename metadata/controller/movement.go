@@ -148,8 +148,12 @@ func (c *Controller) describeMoves() request.MovesStatus {
 	}
 	s.Waits = moves.WaitReasons(c.img, leaving, plan.stuck, plan.room)
 	if id, held := c.brokerBlockingRebalance(leaving); held && m.Rebalancing && !byLoad {
-		s.Waits = append(s.Waits, request.Wait{Cause: request.WaitBroker, Broker: id, Message: fmt.Sprintf(
-			"Broker %d is down. The rebalance goes on without it after %v.", id, downBrokerTimeout)})
+		s.Waits = append(s.Waits, request.Wait{
+			Cause:  request.WaitBroker,
+			Broker: id,
+			Message: fmt.Sprintf(
+				"Broker %d is down. The rebalance goes on without it after %v.", id, downBrokerTimeout),
+		})
 	}
 	return s
 }

@@ -112,7 +112,9 @@ func (c *Controller) SetPlan(p *Plan) {
 
 func (c *Controller) autoRebalanceConfig() config.AutoRebalance {
 	return config.EffectiveAutoRebalance(config.Layers{
-		Broker: c.img.BrokerConfig(c.cfg.Node), Cluster: c.img.BrokerConfig(cluster.NoBroker), Static: c.cfg.Broker.Static,
+		Broker:  c.img.BrokerConfig(c.cfg.Node),
+		Cluster: c.img.BrokerConfig(cluster.NoBroker),
+		Static:  c.cfg.Broker.Static,
 	})
 }
 

@@ -55,8 +55,13 @@ func (c *Controller) metadataLevelForRecords(records []command.Record) cluster.F
 // stays readable by releases that support only that level.
 func (c *Controller) registrationRecord(r request.RegisterBroker, uncleanShutdown bool) command.Record {
 	record := command.BrokerRegistered{
-		ID: r.Broker, Incarnation: r.Incarnation, Listeners: slices.Clone(r.Listeners), Rack: r.Rack,
-		LogDirs: slices.Clone(r.LogDirs), Features: maps.Clone(r.Features), Unclean: uncleanShutdown,
+		ID:          r.Broker,
+		Incarnation: r.Incarnation,
+		Listeners:   slices.Clone(r.Listeners),
+		Rack:        r.Rack,
+		LogDirs:     slices.Clone(r.LogDirs),
+		Features:    maps.Clone(r.Features),
+		Unclean:     uncleanShutdown,
 	}
 	if c.img.Clustered() {
 		record.Defaults = maps.Clone(r.Defaults)

@@ -74,8 +74,11 @@ func (r *randomRun) broker() cluster.BrokerID {
 func (r *randomRun) register(id cluster.BrokerID, clean bool) {
 	r.incarnations[id]++
 	req := request.RegisterBroker{
-		Broker: id, LogDirs: []cluster.DirectoryID{{byte(id)}, {byte(id), 1}}, PreviousEpoch: cluster.NoBrokerEpoch,
-		Listeners: []request.Listener{{Name: "PLAINTEXT"}}, Features: image.SupportedFeatures(),
+		Broker:        id,
+		LogDirs:       []cluster.DirectoryID{{byte(id)}, {byte(id), 1}},
+		PreviousEpoch: cluster.NoBrokerEpoch,
+		Listeners:     []request.Listener{{Name: "PLAINTEXT"}},
+		Features:      image.SupportedFeatures(),
 	}
 	req.Incarnation[0], req.Incarnation[1] = byte(id), byte(r.incarnations[id])
 	if b, ok := r.w.img.Broker(id); ok && clean {
@@ -100,8 +103,10 @@ func (r *randomRun) step(n int) {
 		r.heartbeat(r.broker(), true)
 	case 5, 6:
 		r.handle(request.CreateTopics{Topics: []request.NewTopic{{
-			Name: fmt.Sprintf("t%d", n), Partitions: rapid.Int32Range(1, 5).Draw(r.t, "partitions"), Replication: int16(rapid.IntRange(1, 3).Draw(r.t, "rf")),
-			Configs: map[string]string{"min.insync.replicas": "2"},
+			Name:        fmt.Sprintf("t%d", n),
+			Partitions:  rapid.Int32Range(1, 5).Draw(r.t, "partitions"),
+			Replication: int16(rapid.IntRange(1, 3).Draw(r.t, "rf")),
+			Configs:     map[string]string{"min.insync.replicas": "2"},
 		}}})
 	case 7:
 		for t := range r.w.img.Topics() {
@@ -143,8 +148,13 @@ func (r *randomRun) isr() {
 				isr = p.Replicas
 			}
 			r.handle(request.ChangeISR{
-				Partition: cluster.TopicPartition{Topic: t.ID, Partition: int32(n)}, Broker: p.Leader, BrokerEpoch: b.Epoch,
-				LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch, ISR: isr, Epochs: r.w.epochs(isr),
+				Partition:      cluster.TopicPartition{Topic: t.ID, Partition: int32(n)},
+				Broker:         p.Leader,
+				BrokerEpoch:    b.Epoch,
+				LeaderEpoch:    p.LeaderEpoch,
+				PartitionEpoch: p.PartitionEpoch,
+				ISR:            isr,
+				Epochs:         r.w.epochs(isr),
 			})
 			return
 		}

@@ -31,7 +31,9 @@ func (c *changeSet) throttleRemovalRecords() (records []command.Record) {
 		}
 		if !moving {
 			records = append(records, command.ConfigsChanged{
-				Kind: request.TopicResource, Topic: t.ID, Changes: []command.ConfigChange{{Key: config.ReassignmentRateKey, Delete: true}},
+				Kind:    request.TopicResource,
+				Topic:   t.ID,
+				Changes: []command.ConfigChange{{Key: config.ReassignmentRateKey, Delete: true}},
 			})
 		}
 	}

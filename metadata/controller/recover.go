@@ -95,8 +95,13 @@ func (c *Controller) recoverTopic(t request.RecoveredTopic, load *replicaLoad, n
 		}
 		namesByNormalizedName[normalizeTopicName(t.Name)] = t.Name
 		records = slices.Insert(records, 0, command.Record(command.TopicCreated{
-			ID: t.ID, Name: t.Name, Partitions: t.Partitions, Configs: maps.Clone(t.Configs),
-			TieredByDefault: t.TieredByDefault, Internal: t.Name == cluster.SchemasTopic, CreatedMs: c.wall.UnixMilli(),
+			ID:              t.ID,
+			Name:            t.Name,
+			Partitions:      t.Partitions,
+			Configs:         maps.Clone(t.Configs),
+			TieredByDefault: t.TieredByDefault,
+			Internal:        t.Name == cluster.SchemasTopic,
+			CreatedMs:       c.wall.UnixMilli(),
 		}))
 	}
 	if t.Partitions <= have {

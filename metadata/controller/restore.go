@@ -41,8 +41,13 @@ func (c *Controller) restoreTopics(r request.RestoreTopics) error {
 			}
 		} else {
 			records = append(records, command.TopicCreated{
-				ID: t.ID, Name: t.Name, Partitions: t.Partitions, Configs: maps.Clone(t.Configs),
-				TieredByDefault: t.TieredByDefault, Internal: cluster.IsInternalTopic(t.Name), CreatedMs: c.wall.UnixMilli(),
+				ID:              t.ID,
+				Name:            t.Name,
+				Partitions:      t.Partitions,
+				Configs:         maps.Clone(t.Configs),
+				TieredByDefault: t.TieredByDefault,
+				Internal:        cluster.IsInternalTopic(t.Name),
+				CreatedMs:       c.wall.UnixMilli(),
 			})
 		}
 		records = append(records, partitionRecords(t.ID, have, slices.Repeat(one, int(max(0, t.Partitions-have))))...)

@@ -134,8 +134,13 @@ func (c *Controller) createTopic(
 		return nil
 	}
 	created := command.TopicCreated{
-		ID: c.cfg.NewID(), Name: nt.Name, Partitions: int32(len(parts)), Configs: maps.Clone(nt.Configs),
-		TieredByDefault: layers.TieredByDefault, Internal: internal, CreatedMs: c.wall.UnixMilli(),
+		ID:              c.cfg.NewID(),
+		Name:            nt.Name,
+		Partitions:      int32(len(parts)),
+		Configs:         maps.Clone(nt.Configs),
+		TieredByDefault: layers.TieredByDefault,
+		Internal:        internal,
+		CreatedMs:       c.wall.UnixMilli(),
 	}
 	if command.Size(created) > command.RecordsMaxBytes {
 		out.Err = request.Refuse(request.ErrInvalidConfig, "The configs of topic %s are too large together.", nt.Name)

@@ -98,7 +98,9 @@ func (w *world) request(a args) request.Request {
 		return request.UnregisterBroker{Broker: cluster.BrokerID(a.num("id", 0))}
 	case "feature":
 		return request.UpdateFeatures{ValidateOnly: a.has("validate"), Updates: []request.FeatureUpdate{{
-			Name: a.text("name", ""), Level: cluster.FeatureLevel(a.num("level", 1)), Type: request.FeatureUpdateType(a.num("type", 1)),
+			Name:  a.text("name", ""),
+			Level: cluster.FeatureLevel(a.num("level", 1)),
+			Type:  request.FeatureUpdateType(a.num("type", 1)),
 		}}}
 	case "register", "heartbeat", "isr", "producerids":
 		return w.brokerRequest(a)
@@ -118,9 +120,12 @@ func (w *world) brokerRequest(a args) request.Request {
 	switch a.d.Cmd {
 	case "register":
 		r := request.RegisterBroker{
-			Broker: id, Rack: a.text("rack", ""), LogDirs: a.dirs("dirs"), PreviousEpoch: cluster.BrokerEpoch(a.num("previous", -1)),
-			Listeners: []request.Listener{{Name: "PLAINTEXT", Host: "h", Port: 9092, Security: "PLAINTEXT"}},
-			Features:  image.SupportedFeatures(),
+			Broker:        id,
+			Rack:          a.text("rack", ""),
+			LogDirs:       a.dirs("dirs"),
+			PreviousEpoch: cluster.BrokerEpoch(a.num("previous", -1)),
+			Listeners:     []request.Listener{{Name: "PLAINTEXT", Host: "h", Port: 9092, Security: "PLAINTEXT"}},
+			Features:      image.SupportedFeatures(),
 		}
 		copy(r.Incarnation[:], a.text("incarnation", "a"))
 		if a.has("old") {
@@ -129,8 +134,12 @@ func (w *world) brokerRequest(a args) request.Request {
 		return r
 	case "heartbeat":
 		return request.Heartbeat{
-			Broker: id, Epoch: epoch, CaughtUpTo: uint64(a.num("caught", int64(epoch))), WantFence: a.has("fence"),
-			WantShutdown: a.has("shutdown"), OfflineDirs: a.dirs("offline"),
+			Broker:       id,
+			Epoch:        epoch,
+			CaughtUpTo:   uint64(a.num("caught", int64(epoch))),
+			WantFence:    a.has("fence"),
+			WantShutdown: a.has("shutdown"),
+			OfflineDirs:  a.dirs("offline"),
 		}
 	case "producerids":
 		return request.AllocateProducerIDs{Broker: id, Epoch: epoch}
@@ -180,8 +189,11 @@ func (w *world) topicRequest(a args) request.Request {
 		r := request.CreateTopics{ValidateOnly: a.has("validate")}
 		for _, name := range names {
 			nt := request.NewTopic{
-				Name: name, Partitions: int32(a.num("partitions", -1)), Replication: int16(a.num("rf", -1)),
-				Configs: a.configs(), Assignment: assignment(a),
+				Name:        name,
+				Partitions:  int32(a.num("partitions", -1)),
+				Replication: int16(a.num("rf", -1)),
+				Configs:     a.configs(),
+				Assignment:  assignment(a),
 			}
 			if a.has("length") {
 				nt.Name = strings.Repeat("x", int(a.num("length", 0)))
@@ -216,7 +228,10 @@ func (w *world) topicRequest(a args) request.Request {
 		word, rest, _ := strings.Cut(strings.TrimRight(line, "\n"), " ")
 		key, value, _ := strings.Cut(rest, "=")
 		kinds := map[string]request.ConfigOpKind{
-			"set": request.ConfigSet, "delete": request.ConfigDelete, "append": request.ConfigAppend, "subtract": request.ConfigSubtract,
+			"set":      request.ConfigSet,
+			"delete":   request.ConfigDelete,
+			"append":   request.ConfigAppend,
+			"subtract": request.ConfigSubtract,
 		}
 		r.Ops = append(r.Ops, request.ConfigOp{Key: key, Op: kinds[word], Value: value})
 	}
@@ -252,19 +267,42 @@ func (w *world) segmentRequest(a args) request.Request {
 	id := segmentID(a.text("seg", ""))
 	switch a.d.Cmd {
 	case "startseg":
-		return request.StartSegment{Partition: tp, LeaderEpoch: epoch, Deadline: w.now.Add(time.Minute), Span: request.SegmentSpan{
-			ID: id, Base: cluster.Offset(a.num("base", 0)), End: cluster.Offset(a.num("end", 0)), LeaderEpoch: epoch,
-			Location: "loc", Key: "key-" + a.text("seg", ""),
-		}}
+		return request.StartSegment{
+			Partition:   tp,
+			LeaderEpoch: epoch,
+			Deadline:    w.now.Add(time.Minute),
+			Span: request.SegmentSpan{
+				ID:          id,
+				Base:        cluster.Offset(a.num("base", 0)),
+				End:         cluster.Offset(a.num("end", 0)),
+				LeaderEpoch: epoch,
+				Location:    "loc",
+				Key:         "key-" + a.text("seg", ""),
+			},
+		}
 	case "publish":
-		return request.PublishSegment{Partition: tp, LeaderEpoch: epoch, ID: id, Object: request.ObjectSummary{
-			ObjectBytes: 120, SegmentBytes: 100, IndexPosition: 100, IndexBytes: 10, FooterBytes: 10, MaxTimestamp: 5, RecordCount: 1,
-		}}
+		return request.PublishSegment{
+			Partition:   tp,
+			LeaderEpoch: epoch,
+			ID:          id,
+			Object: request.ObjectSummary{
+				ObjectBytes:   120,
+				SegmentBytes:  100,
+				IndexPosition: 100,
+				IndexBytes:    10,
+				FooterBytes:   10,
+				MaxTimestamp:  5,
+				RecordCount:   1,
+			},
+		}
 	case "abandon":
 		return request.AbandonSegment{Partition: tp, LeaderEpoch: epoch, ID: id}
 	case "logstart":
 		return request.AdvanceLogStart{
-			Partition: tp, LeaderEpoch: epoch, Offset: cluster.Offset(a.num("offset", 0)), BatchBase: cluster.Offset(a.num("batch", 0)),
+			Partition:   tp,
+			LeaderEpoch: epoch,
+			Offset:      cluster.Offset(a.num("offset", 0)),
+			BatchBase:   cluster.Offset(a.num("batch", 0)),
 		}
 	case "remove":
 		return request.RemoveSegments{Partition: tp, LeaderEpoch: epoch, IDs: []cluster.SegmentID{id}}

@@ -238,8 +238,16 @@ func (b *builder) applyBrokerRegistered(r command.BrokerRegistered) {
 		epoch = cluster.BrokerEpoch(b.at.Index)
 	}
 	b.setBroker(&Broker{
-		ID: r.ID, Epoch: epoch, Incarnation: r.Incarnation, Listeners: r.Listeners, Rack: r.Rack,
-		LogDirs: r.LogDirs, Features: r.Features, Fenced: true, Unclean: r.Unclean, Defaults: r.Defaults,
+		ID:          r.ID,
+		Epoch:       epoch,
+		Incarnation: r.Incarnation,
+		Listeners:   r.Listeners,
+		Rack:        r.Rack,
+		LogDirs:     r.LogDirs,
+		Features:    r.Features,
+		Fenced:      true,
+		Unclean:     r.Unclean,
+		Defaults:    r.Defaults,
 	})
 }
 
@@ -277,8 +285,12 @@ func (b *builder) applyTopicCreated(r command.TopicCreated) error {
 		return refuse("topic %q is being created already", r.Name)
 	}
 	t := &Topic{
-		Name: r.Name, ID: r.ID, Configs: r.Configs, TieredByDefault: r.TieredByDefault,
-		Internal: r.Internal, CreatedMs: r.CreatedMs,
+		Name:            r.Name,
+		ID:              r.ID,
+		Configs:         r.Configs,
+		TieredByDefault: r.TieredByDefault,
+		Internal:        r.Internal,
+		CreatedMs:       r.CreatedMs,
 	}
 	t.Tiered = isTiered(t)
 	b.setPendingTopic(r.ID, &pendingTopic{topic: t, total: r.Partitions})
@@ -314,7 +326,11 @@ func (b *builder) applyPartitionsAdded(r command.PartitionsAdded) error {
 	n.partitions = slices.Clip(n.partitions)
 	for _, np := range r.Partitions {
 		n.partitions = append(n.partitions, &Partition{
-			Leader: np.Leader, Replicas: np.Replicas, ISR: np.ISR, Dirs: np.Dirs, MinISR: np.MinISR,
+			Leader:   np.Leader,
+			Replicas: np.Replicas,
+			ISR:      np.ISR,
+			Dirs:     np.Dirs,
+			MinISR:   np.MinISR,
 		})
 	}
 	b.setPendingTopic(r.Topic, &n)

@@ -83,7 +83,10 @@ func (b *builder) finish() (*Image, *Delta) {
 			continue
 		}
 		d.Topics = append(d.Topics, TopicChange{
-			Old: t.old, New: t.now, Configs: t.configs, Partitions: slices.Sorted(maps.Keys(t.partitions)),
+			Old:        t.old,
+			New:        t.now,
+			Configs:    t.configs,
+			Partitions: slices.Sorted(maps.Keys(t.partitions)),
 		})
 	}
 	sortTopics(d.Topics)

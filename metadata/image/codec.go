@@ -29,9 +29,14 @@ func encodeMeta(m Meta) []byte {
 
 func readMeta(r *varint.Reader, version byte) Meta {
 	m := Meta{
-		Index: r.Uint(), ClusterID: r.String(), Controller: cluster.BrokerID(r.Int32()),
-		ControllerEpoch: cluster.ControllerEpoch(r.Int()), Sequence: r.Uint(), TimeMs: r.Int(),
-		NextProducerID: cluster.ProducerID(r.Int()), Recovering: version == extendedEntryVersion,
+		Index:           r.Uint(),
+		ClusterID:       r.String(),
+		Controller:      cluster.BrokerID(r.Int32()),
+		ControllerEpoch: cluster.ControllerEpoch(r.Int()),
+		Sequence:        r.Uint(),
+		TimeMs:          r.Int(),
+		NextProducerID:  cluster.ProducerID(r.Int()),
+		Recovering:      version == extendedEntryVersion,
 	}
 	for range r.Count(2) {
 		if m.Features == nil {
@@ -63,9 +68,16 @@ func encodeBroker(b *Broker) []byte {
 
 func readBroker(r *varint.Reader, version byte) *Broker {
 	b := &Broker{
-		Epoch: cluster.BrokerEpoch(r.Int()), Incarnation: r.ID(), Listeners: command.ReadListeners(r),
-		Rack: r.String(), LogDirs: command.ReadDirs(r), OfflineDirs: command.ReadDirs(r),
-		Features: command.ReadRanges(r), Fenced: r.Bool(), ShuttingDown: r.Bool(), Unclean: r.Bool(),
+		Epoch:        cluster.BrokerEpoch(r.Int()),
+		Incarnation:  r.ID(),
+		Listeners:    command.ReadListeners(r),
+		Rack:         r.String(),
+		LogDirs:      command.ReadDirs(r),
+		OfflineDirs:  command.ReadDirs(r),
+		Features:     command.ReadRanges(r),
+		Fenced:       r.Bool(),
+		ShuttingDown: r.Bool(),
+		Unclean:      r.Bool(),
 	}
 	if version == extendedEntryVersion {
 		b.Defaults = command.ReadStrings(r)
@@ -92,10 +104,14 @@ func encodePartition(p *Partition) []byte {
 
 func readPartition(r *varint.Reader, version byte) *Partition {
 	p := &Partition{
-		Leader: cluster.BrokerID(r.Int32()), LeaderEpoch: cluster.LeaderEpoch(r.Int32()),
+		Leader:         cluster.BrokerID(r.Int32()),
+		LeaderEpoch:    cluster.LeaderEpoch(r.Int32()),
 		PartitionEpoch: cluster.PartitionEpoch(r.Int32()),
-		Replicas:       command.ReadBrokers(r), ISR: command.ReadBrokers(r), ELR: command.ReadBrokers(r),
-		LastKnownELR: command.ReadBrokers(r), Dirs: command.ReadDirs(r),
+		Replicas:       command.ReadBrokers(r),
+		ISR:            command.ReadBrokers(r),
+		ELR:            command.ReadBrokers(r),
+		LastKnownELR:   command.ReadBrokers(r),
+		Dirs:           command.ReadDirs(r),
 	}
 	if version == extendedEntryVersion {
 		p.Adding, p.Removing = command.ReadBrokers(r), command.ReadBrokers(r)

@@ -180,7 +180,9 @@ func numberedEntryKey(kind byte, topic []byte, n int32) []byte {
 // Load builds the image from its entries, in any order.
 func Load(entries iter.Seq2[Entry, error]) (*Image, error) {
 	l := loader{
-		img: Empty(), topics: map[cluster.TopicID]*loadingTopic{}, pending: map[cluster.TopicID]*loadingTopic{},
+		img:     Empty(),
+		topics:  map[cluster.TopicID]*loadingTopic{},
+		pending: map[cluster.TopicID]*loadingTopic{},
 	}
 	for e, err := range entries {
 		if err != nil {
@@ -237,7 +239,15 @@ func (l *loader) loadEntry(key []byte, version byte, r *varint.Reader) bool {
 		return true
 	}
 	want := map[byte]int{
-		metaKey: 0, movementKey: 0, brokerKey: 4, configKey: 4, nodeKey: 4, partitionKey: 20, pendingKey: 16, pendingPartitionKey: 20, topicKey: 16,
+		metaKey:             0,
+		movementKey:         0,
+		brokerKey:           4,
+		configKey:           4,
+		nodeKey:             4,
+		partitionKey:        20,
+		pendingKey:          16,
+		pendingPartitionKey: 20,
+		topicKey:            16,
 	}
 	if n, ok := want[kind]; !ok || len(rest) != n {
 		return false

@@ -29,10 +29,18 @@ func TestGoldenEntries(t *testing.T) {
 	l.refused("needs level 2", node)
 	l.do(command.FeatureSet{Name: VersionFeature, Level: 2}, node,
 		command.BrokerRegistered{ID: 2, Defaults: map[string]string{"k": "v"}},
-		command.PartitionsChanged{Topic: tid(1), Changes: []command.PartitionChange{{PartitionEpoch: 1, Leader: 1, Layout: &command.Layout{
-			Replicas: []cluster.BrokerID{3, 1}, Dirs: []cluster.DirectoryID{{3}, {1}}, Adding: []cluster.BrokerID{3},
-			Removing: []cluster.BrokerID{1}, OutOfSync: []command.Copy{{Broker: 3, Dir: cluster.DirectoryID{4}}}, MinISR: 1,
-		}}}})
+		command.PartitionsChanged{Topic: tid(1), Changes: []command.PartitionChange{{
+			PartitionEpoch: 1,
+			Leader:         1,
+			Layout: &command.Layout{
+				Replicas:  []cluster.BrokerID{3, 1},
+				Dirs:      []cluster.DirectoryID{{3}, {1}},
+				Adding:    []cluster.BrokerID{3},
+				Removing:  []cluster.BrokerID{1},
+				OutOfSync: []command.Copy{{Broker: 3, Dir: cluster.DirectoryID{4}}},
+				MinISR:    1,
+			},
+		}}})
 	golden(t, l.img, "testdata/level2.hex")
 	l.refused("below the finalised level", command.FeatureSet{Name: VersionFeature, Level: 1})
 }

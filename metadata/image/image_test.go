@@ -44,7 +44,11 @@ func (l *log) startController() *Delta {
 
 func (l *log) try(seq uint64, rs ...command.Record) (*Image, *Delta, error) {
 	return l.img.Apply(Position{Index: l.index + 1, Term: l.term}, command.Command{
-		Level: 1, ControllerEpoch: cluster.ControllerEpoch(l.term), Sequence: seq, TimeMs: int64(l.index), Records: rs,
+		Level:           1,
+		ControllerEpoch: cluster.ControllerEpoch(l.term),
+		Sequence:        seq,
+		TimeMs:          int64(l.index),
+		Records:         rs,
 	})
 }
 
@@ -75,7 +79,10 @@ func added(n int, first, count, total int32) command.PartitionsAdded {
 	r := command.PartitionsAdded{Topic: tid(n), First: first, Total: total}
 	for range count {
 		r.Partitions = append(r.Partitions, command.NewPartition{
-			Leader: 1, Replicas: []cluster.BrokerID{1, 2}, ISR: []cluster.BrokerID{1, 2}, Dirs: []cluster.DirectoryID{{1}, {2}},
+			Leader:   1,
+			Replicas: []cluster.BrokerID{1, 2},
+			ISR:      []cluster.BrokerID{1, 2},
+			Dirs:     []cluster.DirectoryID{{1}, {2}},
 		})
 	}
 	return r
@@ -238,16 +245,28 @@ func (l *log) step(t *rapid.T) []command.Record {
 		i := rapid.IntRange(0, len(x.Partitions)-1).Draw(t, "partition")
 		old := x.Partitions[i]
 		return []command.Record{command.PartitionsChanged{Topic: tid(n), Changes: []command.PartitionChange{{
-			Partition: int32(i), PartitionEpoch: old.PartitionEpoch + 1, Leader: 2, LeaderEpoch: old.LeaderEpoch + 1, ISR: []cluster.BrokerID{2},
+			Partition:      int32(i),
+			PartitionEpoch: old.PartitionEpoch + 1,
+			Leader:         2,
+			LeaderEpoch:    old.LeaderEpoch + 1,
+			ISR:            []cluster.BrokerID{2},
 		}}}}
 	case kind == 7 && visible:
-		return []command.Record{command.ConfigsChanged{Kind: request.TopicResource, Topic: tid(n), Changes: []command.ConfigChange{
-			{Key: "k", Value: fmt.Sprint(l.index), Delete: l.index%3 == 0},
-		}}}
+		return []command.Record{command.ConfigsChanged{
+			Kind:  request.TopicResource,
+			Topic: tid(n),
+			Changes: []command.ConfigChange{
+				{Key: "k", Value: fmt.Sprint(l.index), Delete: l.index%3 == 0},
+			},
+		}}
 	case kind == 8:
-		return []command.Record{command.ConfigsChanged{Kind: request.BrokerResource, Broker: cluster.BrokerID(n - 1), Changes: []command.ConfigChange{
-			{Key: "k", Value: fmt.Sprint(l.index), Delete: l.index%3 == 0},
-		}}}
+		return []command.Record{command.ConfigsChanged{
+			Kind:   request.BrokerResource,
+			Broker: cluster.BrokerID(n - 1),
+			Changes: []command.ConfigChange{
+				{Key: "k", Value: fmt.Sprint(l.index), Delete: l.index%3 == 0},
+			},
+		}}
 	case kind == 9:
 		return []command.Record{command.GroupConfigsChanged{Group: strings.Repeat("g", n), Changes: []command.ConfigChange{
 			{Key: "k", Value: fmt.Sprint(l.index), Delete: l.index%3 == 0},

@@ -160,7 +160,9 @@ func TestParallelChangesSurvive(t *testing.T) {
 				value := fmt.Sprint(1000 + at)
 				note(l, l.configAsked, other, value)
 				r, err := n.Submit(ctx, request.AlterConfigs{Resources: []request.AlterConfig{{
-					Kind: request.TopicResource, Name: other, Ops: []request.ConfigOp{{Key: "retention.ms", Value: value}},
+					Kind: request.TopicResource,
+					Name: other,
+					Ops:  []request.ConfigOp{{Key: "retention.ms", Value: value}},
 				}}})
 				if err == nil && r.(request.Outcomes).Errs[0] == nil {
 					note(l, l.configAcked, other, value)

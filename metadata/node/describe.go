@@ -28,8 +28,12 @@ func (n *Node) Quorum() (watch.Quorum, error) {
 	for _, srv := range servers {
 		p := n.quorum.Progress(srv.ID)
 		r := watch.QuorumReplica{
-			Node: nodeIDFromServerID(srv.ID), Directory: directoryIDFromServerID(srv.ID), Voter: srv.Voter,
-			LogEnd: -1, FetchedMs: wall(p.Contact), CaughtUpMs: wall(p.CaughtUp),
+			Node:       nodeIDFromServerID(srv.ID),
+			Directory:  directoryIDFromServerID(srv.ID),
+			Voter:      srv.Voter,
+			LogEnd:     -1,
+			FetchedMs:  wall(p.Contact),
+			CaughtUpMs: wall(p.CaughtUp),
 		}
 		if r.Directory == n.dir.DirectoryID {
 			r.LogEnd = int64(s.LastIndex) + 1

@@ -62,8 +62,12 @@ func (s *subscription) cancel() {
 
 func startDispatcher(img *image.Image) *dispatcher {
 	d := &dispatcher{
-		wake: make(chan struct{}, 1), stop: make(chan struct{}), done: make(chan struct{}),
-		image: img, topics: map[cluster.TopicID]bool{}, partitions: map[cluster.TopicPartition]bool{},
+		wake:       make(chan struct{}, 1),
+		stop:       make(chan struct{}),
+		done:       make(chan struct{}),
+		image:      img,
+		topics:     map[cluster.TopicID]bool{},
+		partitions: map[cluster.TopicPartition]bool{},
 	}
 	go d.run()
 	return d

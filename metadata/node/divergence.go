@@ -190,7 +190,9 @@ func (n *Node) finishRejoin(ctx context.Context) error {
 
 func (d *metadataDir) divergedError(reason string) error {
 	return &DirError{
-		Dir: d.path, Reason: reason, Cause: ErrDiverged,
+		Dir:    d.path,
+		Reason: reason,
+		Cause:  ErrDiverged,
 		Remedy: "to give it up and fetch the metadata from the other nodes, run: touch " + path.Join(d.path, rejoinFileName),
 	}
 }

@@ -100,9 +100,12 @@ func (n *beatingNode) beat(t *testing.T) {
 		return
 	}
 	r, err := n.Submit(ctx, request.RegisterBroker{
-		Broker: n.id, Incarnation: n.Incarnation(), Features: image.SupportedFeatures(), PreviousEpoch: cluster.NoBrokerEpoch,
-		Listeners: []request.Listener{{Name: "PLAINTEXT", Host: n.name, Port: 9092, Security: "PLAINTEXT"}},
-		LogDirs:   []cluster.DirectoryID{cluster.NewDirectoryID()},
+		Broker:        n.id,
+		Incarnation:   n.Incarnation(),
+		Features:      image.SupportedFeatures(),
+		PreviousEpoch: cluster.NoBrokerEpoch,
+		Listeners:     []request.Listener{{Name: "PLAINTEXT", Host: n.name, Port: 9092, Security: "PLAINTEXT"}},
+		LogDirs:       []cluster.DirectoryID{cluster.NewDirectoryID()},
 	})
 	for assert.NoError(t, err) && ctx.Err() == nil {
 		_, elected := n.Controller()

@@ -90,10 +90,17 @@ func onFarm(t *testing.T, test func(t *testing.T, f *farm, a, b, c *machine)) {
 // add prepares the next machine. Each setting is key=value.
 func (f *farm) add(id int, settings ...string) *machine {
 	name := fmt.Sprint("m", len(f.machines)+1)
-	m := &machine{farm: f, name: name, fs: disktest.NewCrash(1), props: map[string]string{
-		"node.id": fmt.Sprint(id), "controller.quorum.voters": threeVoters, "controller.listener.names": "CONTROLLER",
-		"listeners": "PLAINTEXT://" + name + ":9092,CONTROLLER://" + name + ":9093",
-	}}
+	m := &machine{
+		farm: f,
+		name: name,
+		fs:   disktest.NewCrash(1),
+		props: map[string]string{
+			"node.id":                   fmt.Sprint(id),
+			"controller.quorum.voters":  threeVoters,
+			"controller.listener.names": "CONTROLLER",
+			"listeners":                 "PLAINTEXT://" + name + ":9092,CONTROLLER://" + name + ":9093",
+		},
+	}
 	f.machines = append(f.machines, m)
 	return m.set(settings...)
 }

@@ -285,7 +285,9 @@ func TestNodeFarBehindReturns(t *testing.T) {
 		register(t, a.Node)
 		topic := create(t, a.Node, "tiered")
 		require.NoError(t, a.ask(request.AdvanceLogStart{
-			Partition: cluster.TopicPartition{Topic: topic.ID}, LeaderEpoch: topic.Partitions[0].LeaderEpoch, Offset: 5,
+			Partition:   cluster.TopicPartition{Topic: topic.ID},
+			LeaderEpoch: topic.Partitions[0].LeaderEpoch,
+			Offset:      5,
 		}))
 		for i := range 99 {
 			create(t, a.Node, fmt.Sprint("t", i))

@@ -78,9 +78,12 @@ func register(t require.TestingT, n *node.Node) cluster.BrokerEpoch {
 		features[f.Name] = request.FeatureRange{Min: 0, Max: max(f.Level, image.ClusterLevel)}
 	}
 	r := submit[request.BrokerRegistered](t, n, request.RegisterBroker{
-		Broker: 1, Incarnation: cluster.NewIncarnationID(), Features: features,
-		Listeners: []request.Listener{{Name: "PLAINTEXT", Host: "localhost", Port: 9092, Security: "PLAINTEXT"}},
-		LogDirs:   []cluster.DirectoryID{{7}}, PreviousEpoch: cluster.NoBrokerEpoch,
+		Broker:        1,
+		Incarnation:   cluster.NewIncarnationID(),
+		Features:      features,
+		Listeners:     []request.Listener{{Name: "PLAINTEXT", Host: "localhost", Port: 9092, Security: "PLAINTEXT"}},
+		LogDirs:       []cluster.DirectoryID{{7}},
+		PreviousEpoch: cluster.NoBrokerEpoch,
 	})
 	b, ok := n.Image().Broker(1)
 	require.True(t, ok)
@@ -98,7 +101,10 @@ func register(t require.TestingT, n *node.Node) cluster.BrokerEpoch {
 
 func newTopic(name string, partitions int32) request.CreateTopics {
 	return request.CreateTopics{Topics: []request.NewTopic{{
-		Name: name, Partitions: partitions, Replication: 1, Configs: map[string]string{"remote.storage.enable": "true"},
+		Name:        name,
+		Partitions:  partitions,
+		Replication: 1,
+		Configs:     map[string]string{"remote.storage.enable": "true"},
 	}}}
 }
 
@@ -115,6 +121,12 @@ func span(id cluster.SegmentID, base, end cluster.Offset) request.SegmentSpan {
 }
 
 var object = request.ObjectSummary{
-	ObjectBytes: 120, SegmentBytes: 100, IndexPosition: 100, IndexBytes: 10, FooterBytes: 10,
-	MinTimestamp: 1, MaxTimestamp: 2, RecordCount: 5,
+	ObjectBytes:   120,
+	SegmentBytes:  100,
+	IndexPosition: 100,
+	IndexBytes:    10,
+	FooterBytes:   10,
+	MinTimestamp:  1,
+	MaxTimestamp:  2,
+	RecordCount:   5,
 }

@@ -84,7 +84,10 @@ func TestAwaitFailover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startTrio(t)
 		submit[request.CreateTopicsResult](t, c.a.Node, request.CreateTopics{Topics: []request.NewTopic{{
-			Name: "t", Partitions: -1, Replication: -1, Assignment: [][]cluster.BrokerID{{c.boss.id, c.b.id, c.a.id}},
+			Name:        "t",
+			Partitions:  -1,
+			Replication: -1,
+			Assignment:  [][]cluster.BrokerID{{c.boss.id, c.b.id, c.a.id}},
 		}}})
 		expect := func(leader *beatingNode, within time.Duration) {
 			began := time.Now()

@@ -103,11 +103,22 @@ func startControllerLoop(
 	ctrl *controller.Controller, q *quorum.Quorum, barriers *barrierBatcher, s *state.State, live *livenessMonitor, now func() time.Time, log *slog.Logger,
 ) *controllerLoop {
 	l := &controllerLoop{
-		ctrl: ctrl, q: q, barriers: barriers, state: s, live: live, now: now, log: log,
-		heartbeats: make(chan *pendingRequest), requests: make(chan *pendingRequest),
-		queue: make(chan *inFlightItem, proposalQueueCapacity), done: make(chan *inFlightItem, proposalQueueCapacity),
+		ctrl:             ctrl,
+		q:                q,
+		barriers:         barriers,
+		state:            s,
+		live:             live,
+		now:              now,
+		log:              log,
+		heartbeats:       make(chan *pendingRequest),
+		requests:         make(chan *pendingRequest),
+		queue:            make(chan *inFlightItem, proposalQueueCapacity),
+		done:             make(chan *inFlightItem, proposalQueueCapacity),
 		planned:          make(chan *controller.Plan),
-		startBarrierDone: make(chan startBarrierResult), stop: make(chan struct{}), stopped: make(chan struct{}), activated: make(chan struct{}),
+		startBarrierDone: make(chan startBarrierResult),
+		stop:             make(chan struct{}),
+		stopped:          make(chan struct{}),
+		activated:        make(chan struct{}),
 	}
 	l.wg.Go(func() { l.barriers.run(l.stopped) })
 	l.wg.Go(l.awaitProposals)

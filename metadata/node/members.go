@@ -84,10 +84,17 @@ func (n *Node) serveMembershipCalls() {
 	if n.cfg.Bound != nil {
 		b = n.cfg.Bound()
 	}
-	c := nodeInfo{Process: cluster.NewUUID().String(), InterBroker: b.InterBrokerListener, Node: request.Node{
-		ID: n.id, Roles: b.Roles, Address: b.ControllerAddress(), Version: n.cfg.Mesh.Self().Version,
-		MaxLevel: image.SupportedFeatures()[image.VersionFeature].Max,
-	}}
+	c := nodeInfo{
+		Process:     cluster.NewUUID().String(),
+		InterBroker: b.InterBrokerListener,
+		Node: request.Node{
+			ID:       n.id,
+			Roles:    b.Roles,
+			Address:  b.ControllerAddress(),
+			Version:  n.cfg.Mesh.Self().Version,
+			MaxLevel: image.SupportedFeatures()[image.VersionFeature].Max,
+		},
+	}
 	if len(b.AdminListeners) > 0 {
 		c.Node.Admin = b.AdminListeners[0]
 	}

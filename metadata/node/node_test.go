@@ -92,11 +92,16 @@ func TestSegments(t *testing.T) {
 	mu.Unlock()
 
 	_, err = n.Submit(context.Background(), request.StartSegment{
-		Partition: tp, LeaderEpoch: 5, Span: span(cluster.NewSegmentID(), 10, 20), Deadline: time.Now().Add(time.Hour),
+		Partition:   tp,
+		LeaderEpoch: 5,
+		Span:        span(cluster.NewSegmentID(), 10, 20),
+		Deadline:    time.Now().Add(time.Hour),
 	})
 	require.Error(t, err)
 	_, err = n.Submit(context.Background(), request.StartSegment{
-		Partition: tp, Span: span(cluster.NewSegmentID(), 5, 20), Deadline: time.Now().Add(time.Hour),
+		Partition: tp,
+		Span:      span(cluster.NewSegmentID(), 5, 20),
+		Deadline:  time.Now().Add(time.Hour),
 	})
 	require.ErrorIs(t, err, request.ErrSegmentNotContiguous)
 	r := submit[request.LogStart](t, n, request.AdvanceLogStart{Partition: tp, Offset: 10, BatchBase: 10})

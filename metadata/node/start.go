@@ -59,7 +59,12 @@ func (n *Node) Start(ctx context.Context, logDirsClusterID string) error {
 func (n *Node) startRaftAndController() error {
 	barriers := &barrierBatcher{q: n.quorum, wanted: make(chan struct{}, 1), slowAfter: n.cfg.Broker.SessionTimeout / 4}
 	ctrl := controller.New(controller.Config{
-		Node: n.id, Broker: n.cfg.Broker, ClusterID: n.dir.ClusterID, Catalog: n.state, Logger: n.log, Wall: n.cfg.Now,
+		Node:        n.id,
+		Broker:      n.cfg.Broker,
+		ClusterID:   n.dir.ClusterID,
+		Catalog:     n.state,
+		Logger:      n.log,
+		Wall:        n.cfg.Now,
 		LastContact: func(id cluster.BrokerID) time.Time { return n.live.evidenceFor(id).asked },
 		LastCommit:  barriers.lastCommit,
 	})
@@ -236,15 +241,25 @@ func (n *Node) withRejoinRemedy(e *DirError) *DirError {
 
 func (n *Node) openStores() (err error) {
 	n.state, err = state.Open(state.Config{
-		FS: n.cfg.FS, Dir: path.Join(n.dir.path, "state"), Logger: n.log, Fatal: n.fatalHandler(), Applied: n.onApplied,
+		FS:      n.cfg.FS,
+		Dir:     path.Join(n.dir.path, "state"),
+		Logger:  n.log,
+		Fatal:   n.fatalHandler(),
+		Applied: n.onApplied,
 	})
 	if err != nil {
 		return n.unreadableDirError(err)
 	}
 	n.dispatch = startDispatcher(n.state.Image())
 	n.quorum, err = quorum.Open(quorum.Config{
-		FS: n.cfg.FS, Dir: n.dir.path, ID: serverID(n.id, n.dir.DirectoryID), Machine: notifyingStateMachine{n.state, &n.indexAdvanced},
-		Streams: n.members.streams, Logger: n.log, Fatal: n.fatalHandler(), Limits: n.cfg.Limits,
+		FS:      n.cfg.FS,
+		Dir:     n.dir.path,
+		ID:      serverID(n.id, n.dir.DirectoryID),
+		Machine: notifyingStateMachine{n.state, &n.indexAdvanced},
+		Streams: n.members.streams,
+		Logger:  n.log,
+		Fatal:   n.fatalHandler(),
+		Limits:  n.cfg.Limits,
 	})
 	if err != nil {
 		return n.unreadableDirError(err)

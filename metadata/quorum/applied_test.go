@@ -94,7 +94,11 @@ func TestAppliedEntriesAndSnapshotsAreAccepted(t *testing.T) {
 		}
 		send := func(term, from, to, commit uint64) bool {
 			req := &raft.AppendEntriesRequest{
-				RPCHeader: header, Term: term, PrevLogEntry: from - 1, PrevLogTerm: entry(from-1, term).Term, LeaderCommitIndex: commit,
+				RPCHeader:         header,
+				Term:              term,
+				PrevLogEntry:      from - 1,
+				PrevLogTerm:       entry(from-1, term).Term,
+				LeaderCommitIndex: commit,
 			}
 			for i := from; i <= to; i++ {
 				req.Entries = append(req.Entries, entry(i, term))

@@ -82,7 +82,10 @@ func TestInterruptedInstall(t *testing.T) {
 		var killed atomic.Pointer[disktest.Crash]
 		var observer *quorum.Quorum
 		observer, err = quorum.Open(quorum.Config{
-			FS: fs, Dir: dir, ID: "2-b", Machine: interrupted{copied, func() { killed.CompareAndSwap(nil, fs.Kill()) }},
+			FS:      fs,
+			Dir:     dir,
+			ID:      "2-b",
+			Machine: interrupted{copied, func() { killed.CompareAndSwap(nil, fs.Kill()) }},
 			Streams: lossyPort{n.port("2-b"), func() bool { return observer.Status().LastIndex > index }},
 		})
 		require.NoError(t, err)

@@ -124,12 +124,21 @@ func Open(cfg Config) (*Quorum, error) {
 		cfg.Limits = DefaultRaftLogLimits
 	}
 	q := &Quorum{
-		cfg: cfg, log: cfg.Logger,
-		notify: make(chan bool, 1), due: make(chan struct{}, 1), stop: make(chan struct{}), waitsEnded: make(chan struct{}),
-		changed: make(chan struct{}), elected: make(chan struct{}),
+		cfg:        cfg,
+		log:        cfg.Logger,
+		notify:     make(chan bool, 1),
+		due:        make(chan struct{}, 1),
+		stop:       make(chan struct{}),
+		waitsEnded: make(chan struct{}),
+		changed:    make(chan struct{}),
+		elected:    make(chan struct{}),
 	}
 	db, err := store.Open(store.Config{
-		FS: cfg.FS, Dir: path.Join(cfg.Dir, "raft"), Logger: cfg.Logger, Fatal: cfg.Fatal, CacheBytes: 2 << 20,
+		FS:         cfg.FS,
+		Dir:        path.Join(cfg.Dir, "raft"),
+		Logger:     cfg.Logger,
+		Fatal:      cfg.Fatal,
+		CacheBytes: 2 << 20,
 	})
 	if err != nil {
 		return nil, err
@@ -409,8 +418,12 @@ type Status struct {
 // Status returns this server's Raft state and indexes.
 func (q *Quorum) Status() Status {
 	return Status{
-		State: q.raft.State().String(), Leader: q.Leader(), Term: q.raft.CurrentTerm(),
-		LastIndex: q.raft.LastIndex(), Committed: q.raft.CommitIndex(), Applied: q.raft.AppliedIndex(),
+		State:     q.raft.State().String(),
+		Leader:    q.Leader(),
+		Term:      q.raft.CurrentTerm(),
+		LastIndex: q.raft.LastIndex(),
+		Committed: q.raft.CommitIndex(),
+		Applied:   q.raft.AppliedIndex(),
 	}
 }
 

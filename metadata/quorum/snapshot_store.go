@@ -49,8 +49,12 @@ type snapshotServer struct {
 
 func (m snapshotMeta) toRaftMeta(id string) *raft.SnapshotMeta {
 	out := &raft.SnapshotMeta{
-		Version: 1, ID: id, Index: m.Index, Term: m.Term,
-		ConfigurationIndex: m.ConfigurationIndex, Size: m.Bytes,
+		Version:            1,
+		ID:                 id,
+		Index:              m.Index,
+		Term:               m.Term,
+		ConfigurationIndex: m.ConfigurationIndex,
+		Size:               m.Bytes,
 	}
 	for _, s := range m.Configuration {
 		server := raft.Server{ID: raft.ServerID(s.ID), Address: raft.ServerAddress(s.Address), Suffrage: raft.Nonvoter}
@@ -170,7 +174,10 @@ func (s *snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, erro
 	}
 	dir := s.checkpointDir(id)
 	return m.toRaftMeta(id), &snapshotReader{
-		snapshotStreamReader: newSnapshotStreamReader(s.fs, dir, m.Applied, m.Files), store: s, id: id, checkpointed: m.Applied,
+		snapshotStreamReader: newSnapshotStreamReader(s.fs, dir, m.Applied, m.Files),
+		store:                s,
+		id:                   id,
+		checkpointed:         m.Applied,
 	}, nil
 }
 
@@ -236,11 +243,16 @@ func (s *snapshotStore) Create(
 	_ raft.Transport,
 ) (raft.SnapshotSink, error) {
 	m := snapshotMeta{
-		Format: snapshotFormat, Index: index, Term: term, ConfigurationIndex: configurationIndex,
+		Format:             snapshotFormat,
+		Index:              index,
+		Term:               term,
+		ConfigurationIndex: configurationIndex,
 	}
 	for _, server := range configuration.Servers {
 		m.Configuration = append(m.Configuration, snapshotServer{
-			ID: string(server.ID), Address: string(server.Address), Voter: server.Suffrage == raft.Voter,
+			ID:      string(server.ID),
+			Address: string(server.Address),
+			Voter:   server.Suffrage == raft.Voter,
 		})
 	}
 	id := fmt.Sprintf("%020d-%020d", index, term)

@@ -61,11 +61,18 @@ type transport struct {
 
 func newTransport(q *Quorum) *transport {
 	return &transport{
-		q: q, started: make(chan struct{}), closed: make(chan struct{}), incoming: make(chan raft.RPC), servers: map[raft.ServerID]followerState{},
+		q:        q,
+		started:  make(chan struct{}),
+		closed:   make(chan struct{}),
+		incoming: make(chan raft.RPC),
+		servers:  map[raft.ServerID]followerState{},
 		NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-			Stream: raftStreamLayer{StreamLayer: q.cfg.Streams, id: q.cfg.ID}, Logger: newRaftLogger(q.log, &q.quiet),
-			MaxPool: pooledConnsMax, Timeout: requestTimeout, MsgpackUseNewTimeFormat: true,
-			MaxRPCsInFlight: 1, // pipelining would bypass this transport's AppendEntries
+			Stream:                  raftStreamLayer{StreamLayer: q.cfg.Streams, id: q.cfg.ID},
+			Logger:                  newRaftLogger(q.log, &q.quiet),
+			MaxPool:                 pooledConnsMax,
+			Timeout:                 requestTimeout,
+			MsgpackUseNewTimeFormat: true,
+			MaxRPCsInFlight:         1, // pipelining would bypass this transport's AppendEntries
 		}),
 	}
 }

@@ -299,7 +299,10 @@ func (e *catalogEdits) addTopicTombstone(topic cluster.TopicID) error {
 		return nil
 	}
 	d := catalog.DeletedTopic{
-		Topic: topic, Name: t.Name, Partitions: int32(len(t.Partitions)), DeletedMs: e.nowMs,
+		Topic:      topic,
+		Name:       t.Name,
+		Partitions: int32(len(t.Partitions)),
+		DeletedMs:  e.nowMs,
 	}
 	if t.IsAttached() {
 		e.forgetEntries(d)

@@ -42,7 +42,11 @@ type author struct {
 func (a *author) command(records ...command.Record) command.Command {
 	a.nowMs += 10
 	c := command.Command{
-		Level: command.Level, ControllerEpoch: a.epoch, Sequence: a.sequence, TimeMs: a.nowMs, Records: records,
+		Level:           command.Level,
+		ControllerEpoch: a.epoch,
+		Sequence:        a.sequence,
+		TimeMs:          a.nowMs,
+		Records:         records,
 	}
 	a.sequence++
 	return c
@@ -81,11 +85,17 @@ func newTopic(n, partitions int) []command.Record {
 	added := command.PartitionsAdded{Topic: topicID(n), Total: int32(partitions)}
 	for range partitions {
 		added.Partitions = append(added.Partitions, command.NewPartition{
-			Leader: 1, Replicas: []cluster.BrokerID{1}, ISR: []cluster.BrokerID{1}, Dirs: []cluster.DirectoryID{{1}},
+			Leader:   1,
+			Replicas: []cluster.BrokerID{1},
+			ISR:      []cluster.BrokerID{1},
+			Dirs:     []cluster.DirectoryID{{1}},
 		})
 	}
 	return []command.Record{command.TopicCreated{
-		ID: topicID(n), Name: fmt.Sprintf("topic-%03d", n), Partitions: int32(partitions), TieredByDefault: true,
+		ID:              topicID(n),
+		Name:            fmt.Sprintf("topic-%03d", n),
+		Partitions:      int32(partitions),
+		TieredByDefault: true,
 	}, added}
 }
 
@@ -98,8 +108,14 @@ func started(tp cluster.TopicPartition, id int, base, end cluster.Offset) comman
 
 func published(tp cluster.TopicPartition, id int, maxTimestamp int64) command.SegmentChanged {
 	return command.SegmentChanged{Partition: tp, Event: catalog.PublishedEvent{ID: segmentID(id), Object: request.ObjectSummary{
-		ObjectBytes: 120, SegmentBytes: 100, IndexPosition: 100, IndexBytes: 10, FooterBytes: 10,
-		MinTimestamp: 1, MaxTimestamp: maxTimestamp, RecordCount: 5,
+		ObjectBytes:   120,
+		SegmentBytes:  100,
+		IndexPosition: 100,
+		IndexBytes:    10,
+		FooterBytes:   10,
+		MinTimestamp:  1,
+		MaxTimestamp:  maxTimestamp,
+		RecordCount:   5,
 	}}}
 }
 
@@ -176,7 +192,9 @@ func (w *workload) step(t require.TestingT, nowMs int64) []command.Record {
 		return []command.Record{command.TopicDeleted{Topic: topicID(topic)}}
 	case 1:
 		return []command.Record{command.ConfigsChanged{
-			Kind: request.TopicResource, Topic: topicID(topic), Broker: cluster.NoBroker,
+			Kind:    request.TopicResource,
+			Topic:   topicID(topic),
+			Broker:  cluster.NoBroker,
 			Changes: []command.ConfigChange{{Key: "retention.ms", Value: fmt.Sprint(w.next)}},
 		}}
 	case 2, 3:

@@ -182,7 +182,9 @@ func TestStops(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var fatal []error
 			s, err := state.Open(state.Config{
-				FS: disktest.NewCrash(1), Dir: "/m/state", Fatal: func(err error) { fatal = append(fatal, err) },
+				FS:    disktest.NewCrash(1),
+				Dir:   "/m/state",
+				Fatal: func(err error) { fatal = append(fatal, err) },
 			})
 			require.NoError(t, err)
 			a := begin(t, s)

@@ -282,11 +282,15 @@ func TestEveryCallFails(t *testing.T) {
 			return err == nil
 		}
 		attempt(fatal, func() {
-			db, err := store.Open(store.Config{FS: fault, Dir: "/m/db", Fatal: func(err error) {
-				fatals++
-				injected = true
-				fatal <- err
-			}})
+			db, err := store.Open(store.Config{
+				FS:  fault,
+				Dir: "/m/db",
+				Fatal: func(err error) {
+					fatals++
+					injected = true
+					fatal <- err
+				},
+			})
 			if !note(err) {
 				return
 			}

@@ -26,7 +26,11 @@ func (a *avroSchema) incompatibilities(writer language, b *Budget) []Problem {
 
 // avroPromotions maps a reader's type to the writer types that can be promoted to it.
 var avroPromotions = map[string][]string{
-	"long": {"int"}, "float": {"int", "long"}, "double": {"int", "long", "float"}, "bytes": {"string"}, "string": {"bytes"},
+	"long":   {"int"},
+	"float":  {"int", "long"},
+	"double": {"int", "long", "float"},
+	"bytes":  {"string"},
+	"string": {"bytes"},
 }
 
 // matches compares a reader's and a writer's type, ignoring nested types. Namespaces matter only when matching an alias.

@@ -17,10 +17,12 @@ func TestClonesAndReviewsOutliveChanges(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 1))
 	some := func() Change {
 		return Change{
-			Op:      []Op{Register, Register, Register, DeleteVersion, DeleteSubject, SetConfig}[random.IntN(6)],
-			Subject: fmt.Sprint(random.IntN(2)), Permanent: random.IntN(2) == 0, Version: random.IntN(2) * random.IntN(4),
-			Schema:   Schema{Text: []string{`"int"`, `"long"`, `"double"`, `"string"`}[random.IntN(4)]},
-			Settings: Settings{Level: []Level{"NONE", "BACKWARD"}[random.IntN(2)]},
+			Op:        []Op{Register, Register, Register, DeleteVersion, DeleteSubject, SetConfig}[random.IntN(6)],
+			Subject:   fmt.Sprint(random.IntN(2)),
+			Permanent: random.IntN(2) == 0,
+			Version:   random.IntN(2) * random.IntN(4),
+			Schema:    Schema{Text: []string{`"int"`, `"long"`, `"double"`, `"string"`}[random.IntN(4)]},
+			Settings:  Settings{Level: []Level{"NONE", "BACKWARD"}[random.IntN(2)]},
 		}
 	}
 	shown := func(s *State) (out []any) {

@@ -93,8 +93,11 @@ type State struct {
 // New returns the state of an empty log.
 func New() *State {
 	return &State{
-		subjects: map[string][]*Version{}, entries: map[int]*schemaEntry{}, byDigest: map[digest][]int{}, settings: map[string]Settings{},
-		ids: idAllocator{next: 1},
+		subjects: map[string][]*Version{},
+		entries:  map[int]*schemaEntry{},
+		byDigest: map[digest][]int{},
+		settings: map[string]Settings{},
+		ids:      idAllocator{next: 1},
 	}
 }
 

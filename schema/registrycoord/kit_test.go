@@ -73,7 +73,11 @@ func (k *kit) start(id cluster.BrokerID) *Registry {
 	mesh.Split(l, peer.InterBroker, peer.Guard{})
 	k.Cleanup(func() { _ = mesh.Close() })
 	return New(Config{
-		Self: id, Mesh: mesh, Image: k.meta.Image, Submit: k.submit, Now: time.Now,
+		Self:    id,
+		Mesh:    mesh,
+		Image:   k.meta.Image,
+		Submit:  k.submit,
+		Now:     time.Now,
 		CatchUp: func(context.Context) error { return failIf(&k.noController) },
 		NewTopic: func(_ *image.Image, tiered bool) request.NewTopic {
 			return request.NewTopic{Configs: map[string]string{image.RemoteStorageEnableKey: fmt.Sprint(tiered)}}
@@ -120,8 +124,12 @@ func (k *kit) emptyLog() {
 	log, err := locallog.Open(locallog.Config{FS: fs, Dir: "/log", Partition: "schemas", Settings: partition.LogSettings(settings), LogStart: cluster.NoOffset})
 	require.NoError(k, err)
 	p := partition.New(partition.Config{
-		TopicPartition: cluster.TopicPartition{Topic: k.topic().ID}, Self: 1, Settings: settings, Log: log, HighWatermark: cluster.NoOffset,
-		Withheld: func(cluster.TopicPartition) error { return failIf(&k.withheld) },
+		TopicPartition: cluster.TopicPartition{Topic: k.topic().ID},
+		Self:           1,
+		Settings:       settings,
+		Log:            log,
+		HighWatermark:  cluster.NoOffset,
+		Withheld:       func(cluster.TopicPartition) error { return failIf(&k.withheld) },
 	})
 	k.Cleanup(func() { require.NoError(k, p.Close(false)) })
 	k.log.Store(p)
@@ -140,7 +148,11 @@ func (k *kit) elect(leader cluster.BrokerID) {
 func (k *kit) setISR(isr ...cluster.BrokerID) {
 	log := k.log.Load()
 	_, err := log.BeginRole(partition.Leadership{
-		Leader: 1, LeaderEpoch: k.topic().Partitions[0].LeaderEpoch, PartitionEpoch: log.Role().PartitionEpoch + 1, Replicas: isr, ISR: isr,
+		Leader:         1,
+		LeaderEpoch:    k.topic().Partitions[0].LeaderEpoch,
+		PartitionEpoch: log.Role().PartitionEpoch + 1,
+		Replicas:       isr,
+		ISR:            isr,
 	})
 	require.NoError(k, err)
 }

@@ -93,7 +93,10 @@ func (r *Registry) commit(ctx context.Context, q changeRequest) (out registry.Ou
 		}
 		uploads := log.Settings().Tiered && !r.cfg.Attached // a branch cannot store a reservation, and needs none
 		d, err := s.Decide(q.Change, registry.IDContext{
-			LastID: lastID, Tiered: uploads, Stored: r.cfg.Stored(q.Leadership.partition()), LocalStart: log.LocalLogStartOffset(),
+			LastID:     lastID,
+			Tiered:     uploads,
+			Stored:     r.cfg.Stored(q.Leadership.partition()),
+			LocalStart: log.LocalLogStartOffset(),
 		})
 		if err == nil && d.Record != nil && d.Record.ID > lastID {
 			if _, err := r.cfg.Submit(ctx, request.NoteSchemaID{ID: d.Record.ID}); err != nil {

@@ -283,7 +283,9 @@ func (r *Registry) tryEnableTiering(ctx context.Context) {
 	defer cancel()
 	if has, err := r.cfg.HasStore(ctx); has && err == nil {
 		_, _ = r.cfg.Submit(ctx, request.AlterConfigs{Resources: []request.AlterConfig{{
-			Kind: request.TopicResource, Name: cluster.SchemasTopic, Ops: []request.ConfigOp{{Key: image.RemoteStorageEnableKey, Value: "true"}},
+			Kind: request.TopicResource,
+			Name: cluster.SchemasTopic,
+			Ops:  []request.ConfigOp{{Key: image.RemoteStorageEnableKey, Value: "true"}},
 		}}})
 	}
 }

@@ -121,7 +121,12 @@ func (r *Registry) readAsLeader(ctx context.Context, q readRequest) (out readRes
 // readRecords adds the records from r.To on, from either tier.
 func (r *readResponse) readRecords(ctx context.Context, log *partition.Partition, epoch cluster.LeaderEpoch) error {
 	req := partition.ReadRequest{
-		Offset: r.To.Next, MaxBytes: readMaxBytes, MinOneBatch: true, CurrentLeaderEpoch: epoch, LastFetchedEpoch: cluster.NoLeaderEpoch, Replica: cluster.NoBroker,
+		Offset:             r.To.Next,
+		MaxBytes:           readMaxBytes,
+		MinOneBatch:        true,
+		CurrentLeaderEpoch: epoch,
+		LastFetchedEpoch:   cluster.NoLeaderEpoch,
+		Replica:            cluster.NoBroker,
 	}
 	read, err := log.Read(req)
 	if err == nil && read.Remote {

@@ -62,9 +62,13 @@ type API struct {
 
 // New returns an API, and registers its counter.
 func New(r Registry, log *audit.Log, metrics prometheus.Registerer) *API {
-	a := &API{registry: r, audit: log, requests: prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "strandline_schema_requests_total", Help: "Admitted requests to the schema registry, by the class of their HTTP status: 2xx, 4xx or 5xx.",
-	}, []string{"status"})}
+	a := &API{
+		registry: r,
+		audit:    log,
+		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "strandline_schema_requests_total", Help: "Admitted requests to the schema registry, by the class of their HTTP status: 2xx, 4xx or 5xx.",
+		}, []string{"status"}),
+	}
 	for _, class := range []string{"2xx", "4xx", "5xx"} {
 		a.requests.WithLabelValues(class)
 	}

@@ -97,7 +97,11 @@ func (c *call) register(ctx context.Context) (any, error) {
 		return nil, registry.Errorf(registry.CodeInvalidSchema, "Invalid schema: this registry stores neither metadata nor a ruleSet")
 	}
 	out, err := c.submitChange(ctx, registry.Change{
-		Op: registry.Register, Schema: in.Schema, ID: max(0, int(in.ID)), Version: max(0, int(in.Version)), Normalize: c.boolParam("normalize"),
+		Op:        registry.Register,
+		Schema:    in.Schema,
+		ID:        max(0, int(in.ID)),
+		Version:   max(0, int(in.Version)),
+		Normalize: c.boolParam("normalize"),
 	})
 	return map[string]int{"id": out.ID}, err
 }

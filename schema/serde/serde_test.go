@@ -73,8 +73,12 @@ func TestEncodeAndDecode(t *testing.T) {
 
 func TestBadRecordsDifferFromAnUnavailableRegistry(t *testing.T) {
 	for data, want := range map[string]string{
-		"text": "does not start with", "\x00\xff\x00\x00\x00": "does not start with", "\x00\x00\x00\x00\x01\x09": "does not fit schema 1",
-		"\x00\x00\x00\x00\x02": "schema 2", "\x00\x00\x00\x00\x03": `subject "gone"`, "\x00\x00\x00\x00\x09": "no schema 9",
+		"text":                     "does not start with",
+		"\x00\xff\x00\x00\x00":     "does not start with",
+		"\x00\x00\x00\x00\x01\x09": "does not fit schema 1",
+		"\x00\x00\x00\x00\x02":     "schema 2",
+		"\x00\x00\x00\x00\x03":     `subject "gone"`,
+		"\x00\x00\x00\x00\x09":     "no schema 9",
 	} {
 		c, _ := newCodec(t)
 		_, _, err := c.Decode(t.Context(), []byte(data))

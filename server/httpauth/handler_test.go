@@ -42,18 +42,24 @@ func newRig(t *testing.T, pairs ...string) *rig {
 	logins, err := sasl.New(sasl.Config{Broker: *b, Audit: log})
 	require.NoError(t, err)
 	t.Cleanup(logins.Close)
-	g.Handler = New(Config{Broker: b, Logins: logins, Audit: log, Ready: func() admin.Readiness { return admin.Readiness{Reasons: []string{"stopping"}} }, Pages: Pages{
-		Login: func(w http.ResponseWriter, _ *http.Request, f LoginForm) {
-			http.Error(w, "login "+f.Next+" "+f.Problem, f.Status)
-		},
-		Routes: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-			if dial := visit.FromRequest(r).Dial; dial != nil {
-				if nc, err := dial(r.Context(), ""); err == nil && r.URL.Path == "/console/stream" {
-					_, _ = io.ReadAll(nc)
+	g.Handler = New(Config{
+		Broker: b,
+		Logins: logins,
+		Audit:  log,
+		Ready:  func() admin.Readiness { return admin.Readiness{Reasons: []string{"stopping"}} },
+		Pages: Pages{
+			Login: func(w http.ResponseWriter, _ *http.Request, f LoginForm) {
+				http.Error(w, "login "+f.Next+" "+f.Problem, f.Status)
+			},
+			Routes: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+				if dial := visit.FromRequest(r).Dial; dial != nil {
+					if nc, err := dial(r.Context(), ""); err == nil && r.URL.Path == "/console/stream" {
+						_, _ = io.ReadAll(nc)
+					}
 				}
-			}
-		}),
-	}})
+			}),
+		},
+	})
 	g.Open(g)
 	return g
 }

@@ -149,8 +149,12 @@ func safeRedirectPath(next string) string {
 // host's ports. SameSite=Lax lets outside links open a page; refusalReason stops other cross-origin requests.
 func sessionCookie(r *http.Request, token string) *http.Cookie {
 	c := &http.Cookie{
-		Name: "strandline-" + (&url.URL{Host: r.Host}).Port(), Value: token,
-		Path: "/", HttpOnly: true, Secure: r.TLS != nil, SameSite: http.SameSiteLaxMode,
+		Name:     "strandline-" + (&url.URL{Host: r.Host}).Port(),
+		Value:    token,
+		Path:     "/",
+		HttpOnly: true,
+		Secure:   r.TLS != nil,
+		SameSite: http.SameSiteLaxMode,
 	}
 	if c.Secure {
 		c.Name = "__Host-" + c.Name

@@ -29,10 +29,12 @@ func TestWhenABrokerServesAndIsReady(t *testing.T) {
 				began := time.Now()
 				var served []time.Duration
 				err := Await(ctx, Broker{
-					Clustered: func() bool { return c.clustered }, Coordinates: new(atomic.Bool), Logger: slog.New(slog.DiscardHandler),
-					Servable: func() (bool, []string, int) { return time.Since(began) >= c.servable, c.unopened, 1 },
-					Serve:    func() error { served = append(served, time.Since(began)); return nil },
-					Settled:  func(waited time.Duration) bool { return waited >= c.loads },
+					Clustered:   func() bool { return c.clustered },
+					Coordinates: new(atomic.Bool),
+					Logger:      slog.New(slog.DiscardHandler),
+					Servable:    func() (bool, []string, int) { return time.Since(began) >= c.servable, c.unopened, 1 },
+					Serve:       func() error { served = append(served, time.Since(began)); return nil },
+					Settled:     func(waited time.Duration) bool { return waited >= c.loads },
 				})
 				require.Equal(t, c.readyAt == never, err != nil)
 				require.Len(t, served, 1)

@@ -19,10 +19,16 @@ func (n *Node) listenAdmin() error {
 	n.status = n.newReporter()
 	n.status.Certificates = n.watchCertificates()
 	n.admin = admin.New(n.withConsole(admin.Config{
-		Ready: n.status.Readiness, Metrics: metrics.WithHungDisks(n.registry, n.disks, n.watchedDirs()), Logger: n.cfg.Logger,
-		Handlers: n.status.Handlers(), Hosts: admin.AllowedHosts(&n.cfg.Broker), Sockets: n.descriptors.AdminSocketsMax,
-		Keys: n.keys.ForListener(config.AdminListener), Token: n.cfg.Broker.AdminToken, Principals: n.cfg.Broker.AdminPrincipals,
-		Profiles: n.cfg.Profiles,
+		Ready:      n.status.Readiness,
+		Metrics:    metrics.WithHungDisks(n.registry, n.disks, n.watchedDirs()),
+		Logger:     n.cfg.Logger,
+		Handlers:   n.status.Handlers(),
+		Hosts:      admin.AllowedHosts(&n.cfg.Broker),
+		Sockets:    n.descriptors.AdminSocketsMax,
+		Keys:       n.keys.ForListener(config.AdminListener),
+		Token:      n.cfg.Broker.AdminToken,
+		Principals: n.cfg.Broker.AdminPrincipals,
+		Profiles:   n.cfg.Profiles,
 	}))
 	n.onClose("admin listener", n.admin.Close)
 	var addresses []string
@@ -61,7 +67,9 @@ func (n *Node) listenAdmin() error {
 // becomeReady serves clients as soon as it may, and returns once the broker is ready.
 func (n *Node) becomeReady(ctx context.Context, began time.Time) error {
 	err := ready.Await(ctx, ready.Broker{
-		Clustered: func() bool { return n.meta.Image().Clustered() }, Servable: n.replicas.Servable, Logger: n.cfg.Logger,
+		Clustered: func() bool { return n.meta.Image().Clustered() },
+		Servable:  n.replicas.Servable,
+		Logger:    n.cfg.Logger,
 		Serve: func() error {
 			err := n.server.Serve()
 			n.ready.Store(err == nil)

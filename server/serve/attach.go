@@ -23,8 +23,13 @@ func (n *Node) newFollower() *attach.Follower {
 		return nil
 	}
 	return attach.New(attach.Config{
-		Self: cluster.BrokerID(n.cfg.Broker.NodeID), Store: n.store, Metadata: n.meta, CatchUp: n.catchUpCatalog,
-		Interval: n.cfg.Broker.TierAttachEvery, Logger: n.cfg.Logger, Now: n.cfg.Now,
+		Self:     cluster.BrokerID(n.cfg.Broker.NodeID),
+		Store:    n.store,
+		Metadata: n.meta,
+		CatchUp:  n.catchUpCatalog,
+		Interval: n.cfg.Broker.TierAttachEvery,
+		Logger:   n.cfg.Logger,
+		Now:      n.cfg.Now,
 	})
 }
 
@@ -34,7 +39,10 @@ func (n *Node) startFollower(context.Context) error {
 		return nil
 	}
 	n.registry.MustRegister(metrics.Attachments(metrics.AttachmentInputs{
-		Self: cluster.BrokerID(n.cfg.Broker.NodeID), Image: n.meta.Image, Source: n.follower, Now: n.cfg.Now,
+		Self:           cluster.BrokerID(n.cfg.Broker.NodeID),
+		Image:          n.meta.Image,
+		Source:         n.follower,
+		Now:            n.cfg.Now,
 		MaxTopicSeries: int(n.cfg.Broker.PartitionSeriesMax),
 	}))
 	n.follower.Start()

@@ -14,13 +14,28 @@ import (
 func (n *Node) startBackup(context.Context) error {
 	b := n.cfg.Broker
 	n.backup = backup.NewWriter(backup.Config{
-		Broker: b, Store: n.store, Ownership: n.ownership, Image: n.meta.Image, Catalog: n.Catalog(),
-		Replicas: replicaIteratorAs(n, func(p *partition.Partition) backup.Replica { return p }),
-		Replica:  replicaLookupAs(n, func(p *partition.Partition) backup.Replica { return p }), Due: n.newReplicaWorkQueue(),
-		Gate: n.location, Guard: n.guard, Committed: n.groups.EachCommittedOffset, Queues: n.groups.AllQueues, NewQueues: n.groups.NewQueues(), OffsetsTopic: groupcoord.Topic,
-		Point:        n.meta.HistoryPoint,
-		MaySupersede: n.recoveries.MaySupersede,
-		Damage:       n.remote.Damage, ExpediteUpload: n.archiver.ExpediteUpload, UploadError: n.archiver.LastError, ManifestCovers: n.sweeper.ManifestCovers, Logger: n.cfg.Logger, Now: n.cfg.Now,
+		Broker:         b,
+		Store:          n.store,
+		Ownership:      n.ownership,
+		Image:          n.meta.Image,
+		Catalog:        n.Catalog(),
+		Replicas:       replicaIteratorAs(n, func(p *partition.Partition) backup.Replica { return p }),
+		Replica:        replicaLookupAs(n, func(p *partition.Partition) backup.Replica { return p }),
+		Due:            n.newReplicaWorkQueue(),
+		Gate:           n.location,
+		Guard:          n.guard,
+		Committed:      n.groups.EachCommittedOffset,
+		Queues:         n.groups.AllQueues,
+		NewQueues:      n.groups.NewQueues(),
+		OffsetsTopic:   groupcoord.Topic,
+		Point:          n.meta.HistoryPoint,
+		MaySupersede:   n.recoveries.MaySupersede,
+		Damage:         n.remote.Damage,
+		ExpediteUpload: n.archiver.ExpediteUpload,
+		UploadError:    n.archiver.LastError,
+		ManifestCovers: n.sweeper.ManifestCovers,
+		Logger:         n.cfg.Logger,
+		Now:            n.cfg.Now,
 	})
 	n.flushes = &backup.Flusher{Writer: n.backup, CatchUp: n.catchUpCatalog, Mesh: n.mesh, OnFullDisks: n.replicas.Space.ReplicasOnFullDisks}
 	if n.attached() {

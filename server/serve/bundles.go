@@ -15,11 +15,15 @@ import (
 func (n *Node) openBucketWriteStore(context.Context) error {
 	b := n.cfg.Broker
 	n.bundles = bundlestore.New(bundlestore.Config{
-		Store: objstore.WithSeparateConcurrencyLimits(n.store), Broker: cluster.BrokerID(b.NodeID), Settings: b.Bucket,
+		Store:    objstore.WithSeparateConcurrencyLimits(n.store),
+		Broker:   cluster.BrokerID(b.NodeID),
+		Settings: b.Bucket,
 		Permit: func() error {
 			return cmp.Or(n.ownership.MayWrite(), n.location.MayUpload(), n.restoreCheck.Unmounted())
 		},
-		Metrics: bundlestore.NewMetrics(n.registry), Logger: n.cfg.Logger, Now: n.cfg.Now,
+		Metrics: bundlestore.NewMetrics(n.registry),
+		Logger:  n.cfg.Logger,
+		Now:     n.cfg.Now,
 		Brokers: func() int { return len(n.meta.Image().Brokers()) },
 	})
 	n.onClose("bundles", func(context.Context) error {

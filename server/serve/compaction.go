@@ -17,7 +17,10 @@ const keyIndexDirName = "keyindex"
 // prevent a start.
 func (n *Node) openKeyIndex(context.Context) (err error) {
 	n.keyIndex, err = keyindex.Open(keyindex.Config{
-		FS: n.ballast, Dir: path.Join(n.cfg.Broker.MetadataLogDir, keyIndexDirName), Logger: n.cfg.Logger, Fatal: n.cfg.Failed,
+		FS:     n.ballast,
+		Dir:    path.Join(n.cfg.Broker.MetadataLogDir, keyIndexDirName),
+		Logger: n.cfg.Logger,
+		Fatal:  n.cfg.Failed,
 	})
 	if err != nil {
 		return &ExitError{Code: ExitDirectory, Err: err}
@@ -30,14 +33,32 @@ func (n *Node) openKeyIndex(context.Context) (err error) {
 func (n *Node) startCompactor(context.Context) error {
 	b := n.cfg.Broker
 	n.compactor = tiercompaction.New(tiercompaction.Config{
-		Store: n.store, Ownership: n.ownership, Submitter: n.meta, Catalog: n.Catalog(), Index: n.keyIndex,
-		Scratch: n.scratch.Create, ScratchRoom: n.scratch.AvailableBytes, UploadDeadline: b.TierUploadDeadline, DeleteDelay: b.TierDeleteDelay,
-		MakeRoom: func(bytes int64) { n.replicas.Space.MakeRoom(b.Cache.Dir, bytes) },
-		Replica:  replicaLookupAs(n, func(p *partition.Partition) tiercompaction.Replica { return p }), Due: n.newReplicaWorkQueue(),
-		Topic: n.topic, Cleaner: n.replicas.Compaction.Config, Pace: n.replicas.Compaction.ThrottleIO,
-		Permit: n.location.MayUpload, CheckCatalog: n.sweeper.CheckCatalog, ExpediteUpload: n.archiver.ExpediteUpload, ReportBadObject: n.remote.ReportBadObject,
-		MayRewrite: n.location.MayRewrite, ConfirmRewrite: n.location.ConfirmRewrite,
-		IndexRoom: n.replicas.Compaction.HasIndexSpace, OnBusy: n.cfg.Compacting, Hook: n.cfg.Hook, Logger: n.cfg.Logger, Now: n.cfg.Now,
+		Store:           n.store,
+		Ownership:       n.ownership,
+		Submitter:       n.meta,
+		Catalog:         n.Catalog(),
+		Index:           n.keyIndex,
+		Scratch:         n.scratch.Create,
+		ScratchRoom:     n.scratch.AvailableBytes,
+		UploadDeadline:  b.TierUploadDeadline,
+		DeleteDelay:     b.TierDeleteDelay,
+		MakeRoom:        func(bytes int64) { n.replicas.Space.MakeRoom(b.Cache.Dir, bytes) },
+		Replica:         replicaLookupAs(n, func(p *partition.Partition) tiercompaction.Replica { return p }),
+		Due:             n.newReplicaWorkQueue(),
+		Topic:           n.topic,
+		Cleaner:         n.replicas.Compaction.Config,
+		Pace:            n.replicas.Compaction.ThrottleIO,
+		Permit:          n.location.MayUpload,
+		CheckCatalog:    n.sweeper.CheckCatalog,
+		ExpediteUpload:  n.archiver.ExpediteUpload,
+		ReportBadObject: n.remote.ReportBadObject,
+		MayRewrite:      n.location.MayRewrite,
+		ConfirmRewrite:  n.location.ConfirmRewrite,
+		IndexRoom:       n.replicas.Compaction.HasIndexSpace,
+		OnBusy:          n.cfg.Compacting,
+		Hook:            n.cfg.Hook,
+		Logger:          n.cfg.Logger,
+		Now:             n.cfg.Now,
 	})
 	n.registry.MustRegister(metrics.TierCompaction(n.compactor))
 	if n.attached() {

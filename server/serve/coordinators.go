@@ -17,7 +17,10 @@ const viewsDirName = "views"
 // damage to it does not prevent a start.
 func (n *Node) openCoordinatorViews(context.Context) (err error) {
 	n.views, err = coordruntime.OpenViews(coordruntime.ViewsConfig{
-		FS: n.ballast, Dir: path.Join(n.cfg.Broker.MetadataLogDir, viewsDirName), Logger: n.cfg.Logger, Fatal: n.cfg.Failed,
+		FS:     n.ballast,
+		Dir:    path.Join(n.cfg.Broker.MetadataLogDir, viewsDirName),
+		Logger: n.cfg.Logger,
+		Fatal:  n.cfg.Failed,
 	})
 	if err != nil {
 		return &ExitError{Code: ExitDirectory, Err: err}

@@ -17,8 +17,16 @@ func (n *Node) newForwarder() *forward.Forwarder {
 	b := n.cfg.Broker
 	n.metrics.DeclareLimit(forward.LimitBuffer)
 	return forward.New(forward.Config{
-		Self: cluster.BrokerID(b.NodeID), Settings: b.Bucket, RequestBytesMax: int(b.SocketRequestMaxBytes), Image: n.meta.Image, Bundles: n.bundles,
-		Mesh: n.mesh, Traffic: n.traffic, Registry: n.registry, LimitHit: n.metrics.LimitHit, Logger: n.cfg.Logger,
+		Self:            cluster.BrokerID(b.NodeID),
+		Settings:        b.Bucket,
+		RequestBytesMax: int(b.SocketRequestMaxBytes),
+		Image:           n.meta.Image,
+		Bundles:         n.bundles,
+		Mesh:            n.mesh,
+		Traffic:         n.traffic,
+		Registry:        n.registry,
+		LimitHit:        n.metrics.LimitHit,
+		Logger:          n.cfg.Logger,
 	})
 }
 

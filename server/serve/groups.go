@@ -15,11 +15,22 @@ import (
 // open, because they notify it.
 func (n *Node) startGroupCoordinator(context.Context) error {
 	n.groups = groupcoord.New(groupcoord.Config{
-		Watch: n.meta, Verifier: n.router, Node: cluster.BrokerID(n.cfg.Broker.NodeID), Groups: n.cfg.Broker.Groups, Now: n.cfg.Now, Logger: n.cfg.Logger,
+		Watch:    n.meta,
+		Verifier: n.router,
+		Node:     cluster.BrokerID(n.cfg.Broker.NodeID),
+		Groups:   n.cfg.Broker.Groups,
+		Now:      n.cfg.Now,
+		Logger:   n.cfg.Logger,
 	})
 	runtime := coordruntime.New(coordruntime.Config{
-		Topic: groupcoord.Topic, Views: n.views, Schema: groupcoord.Schema{}, NewMachine: n.groups.NewMachine,
-		Codec: recordbatch.Codec(n.cfg.Broker.OffsetsTopic.Codec), Now: n.cfg.Now, LimitHit: n.metrics.LimitHit, Logger: n.cfg.Logger,
+		Topic:      groupcoord.Topic,
+		Views:      n.views,
+		Schema:     groupcoord.Schema{},
+		NewMachine: n.groups.NewMachine,
+		Codec:      recordbatch.Codec(n.cfg.Broker.OffsetsTopic.Codec),
+		Now:        n.cfg.Now,
+		LimitHit:   n.metrics.LimitHit,
+		Logger:     n.cfg.Logger,
 	})
 	n.coordinated[groupcoord.Topic] = runtime
 	n.groups.Start(runtime)

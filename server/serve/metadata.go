@@ -27,9 +27,19 @@ func (n *Node) openDirectories(context.Context) (err error) {
 		logs = localLogs{n}
 	}
 	n.meta, err = node.Open(node.Config{
-		FS: n.ballast, Dir: b.MetadataLogDir, Limits: n.cfg.RaftLimits, Broker: b, LogDirs: b.LogDirs, Logger: n.cfg.Logger.With("part", "metadata"),
-		Logs: logs, Bound: func() config.Broker { return n.cfg.Broker },
-		Mesh: n.mesh, Now: n.cfg.Now, Fatal: n.cfg.Failed, CheckJoin: n.checkJoiningNodeObjectStore, Disks: n.disks.Condition,
+		FS:          n.ballast,
+		Dir:         b.MetadataLogDir,
+		Limits:      n.cfg.RaftLimits,
+		Broker:      b,
+		LogDirs:     b.LogDirs,
+		Logger:      n.cfg.Logger.With("part", "metadata"),
+		Logs:        logs,
+		Bound:       func() config.Broker { return n.cfg.Broker },
+		Mesh:        n.mesh,
+		Now:         n.cfg.Now,
+		Fatal:       n.cfg.Failed,
+		CheckJoin:   n.checkJoiningNodeObjectStore,
+		Disks:       n.disks.Condition,
 		MoveSizes:   func(ctx context.Context) request.Sizes { return n.status.MoveSizes(ctx) }, // a closure, because n.status is not set yet
 		LoadFigures: func(ctx context.Context) moves.Figures { return n.status.LoadFigures(ctx) },
 	})
@@ -57,8 +67,11 @@ func (n *Node) openDirectories(context.Context) (err error) {
 	// The cache may be another volume below a watched directory. The broker keeps serving if that volume hangs.
 	unwatched := n.disks.FS
 	n.cache, err = rangecache.Open(rangecache.Config{
-		FS: n.descriptors.GuardFS(unwatched), Dir: b.Cache.Dir, Logger: n.cfg.Logger,
-		LimitBytes: b.Cache.LimitBytes, MemoryLimitBytes: b.Cache.MemoryBytes,
+		FS:               n.descriptors.GuardFS(unwatched),
+		Dir:              b.Cache.Dir,
+		Logger:           n.cfg.Logger,
+		LimitBytes:       b.Cache.LimitBytes,
+		MemoryLimitBytes: b.Cache.MemoryBytes,
 		// Prefetching may use three quarters of the concurrent GETs; the rest is kept for waiting Fetch requests.
 		PrefetchLimit: max(1, int(b.TierReaders)*3/4),
 		// Make the cache leave twice disk.reserved.bytes free. Local segments are evicted when free space falls to 1.5 times
@@ -131,8 +144,15 @@ func withDivergedMetadataExitCode(err error) error {
 
 func (n *Node) watchConfig(ctx context.Context) error {
 	stop := dynamicconfig.WatchOverrides(ctx, dynamicconfig.Config{
-		Broker: &n.cfg.Broker, Watch: n.meta, LookupIP: net.DefaultResolver.LookupIP, SetConnections: n.server.SetLimits, Stores: n.keyChanges,
-		Fetch: &n.tierLimits.fetch, Copy: &n.tierLimits.copy, Warn: func(w config.Warning) { logWarning(n.cfg.Logger, w) }, Logger: n.cfg.Logger,
+		Broker:         &n.cfg.Broker,
+		Watch:          n.meta,
+		LookupIP:       net.DefaultResolver.LookupIP,
+		SetConnections: n.server.SetLimits,
+		Stores:         n.keyChanges,
+		Fetch:          &n.tierLimits.fetch,
+		Copy:           &n.tierLimits.copy,
+		Warn:           func(w config.Warning) { logWarning(n.cfg.Logger, w) },
+		Logger:         n.cfg.Logger,
 	})
 	n.onClose("dynamic configuration", func(context.Context) error {
 		stop()

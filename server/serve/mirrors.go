@@ -19,7 +19,9 @@ func (n *Node) openMirrorSources(context.Context) error {
 			m, ok := n.meta.Image().Mirror(name)
 			return mirrorcoord.SourceOf(m), ok
 		},
-		OwnClusterID: n.meta.ClusterID, IAM: n.cfg.Broker.MirrorIAM, Dial: n.cfg.Network.Dial,
+		OwnClusterID: n.meta.ClusterID,
+		IAM:          n.cfg.Broker.MirrorIAM,
+		Dial:         n.cfg.Network.Dial,
 	})
 	n.onClose("mirror sources", func(context.Context) error {
 		n.mirrorSources.Close()
@@ -42,16 +44,27 @@ func (n *Node) startMirrors(context.Context) error {
 	self := cluster.BrokerID(n.cfg.Broker.NodeID)
 	sources := n.mirrorSources
 	n.mirrorFetchers = fetcher.New(fetcher.Config{
-		Self: self, Metadata: n.meta, Replicas: n.replicas, LowDirsOfFollowers: n.replication.LowDirsOfFollowers,
-		Sources: sources, Logger: n.cfg.Logger,
+		Self:               self,
+		Metadata:           n.meta,
+		Replicas:           n.replicas,
+		LowDirsOfFollowers: n.replication.LowDirsOfFollowers,
+		Sources:            sources,
+		Logger:             n.cfg.Logger,
 	})
 	offsets := groupcoord.NewOffsetMirror(n.groups, n.mesh, n.handler.CreateGroupsTopic)
 	n.mirrors = mirrorcoord.New(mirrorcoord.Config{
-		Self: self, Metadata: n.meta, Submit: tierCheckingSubmitter{n}.Submit, Mesh: n.mesh, Sources: sources,
-		CopyOffsets: offsets.Copy,
-		ShareStarts: offsets.ShareStarts,
-		CheckACL:    n.handler.CheckACL, HasAuthorizer: n.cfg.Broker.Authorizer,
-		Schemas: n.schemas.mirror, States: n.mirrorFetchers.States, Logger: n.cfg.Logger,
+		Self:          self,
+		Metadata:      n.meta,
+		Submit:        tierCheckingSubmitter{n}.Submit,
+		Mesh:          n.mesh,
+		Sources:       sources,
+		CopyOffsets:   offsets.Copy,
+		ShareStarts:   offsets.ShareStarts,
+		CheckACL:      n.handler.CheckACL,
+		HasAuthorizer: n.cfg.Broker.Authorizer,
+		Schemas:       n.schemas.mirror,
+		States:        n.mirrorFetchers.States,
+		Logger:        n.cfg.Logger,
 		Writable: func(tp cluster.TopicPartition) bool {
 			p, err := n.replicas.Get(tp)
 			if err != nil || p.Role().Mirror {
@@ -62,7 +75,10 @@ func (n *Node) startMirrors(context.Context) error {
 		},
 	})
 	n.registry.MustRegister(metrics.Mirrors(metrics.MirrorInputs{
-		Image: n.meta.Image, States: n.mirrorFetchers.States, CopiedBytes: n.mirrorFetchers.CopiedBytes, Problems: n.mirrors.Problems,
+		Image:          n.meta.Image,
+		States:         n.mirrorFetchers.States,
+		CopiedBytes:    n.mirrorFetchers.CopiedBytes,
+		Problems:       n.mirrors.Problems,
 		MaxTopicSeries: int(n.cfg.Broker.PartitionSeriesMax),
 	}))
 	n.onClose("mirrors", func(context.Context) error {

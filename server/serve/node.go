@@ -322,10 +322,22 @@ func (n *Node) listen(context.Context) error {
 	n.metrics = server.NewMetrics(n.registry)
 	n.quotas = quota.New(quota.Config{Window: b.QuotaWindow, MutationWindow: b.MutationQuotaWindow, Registry: n.registry, LimitHit: n.metrics.LimitHit})
 	n.server = server.New(server.Config{
-		Handler: lazyHandler{n}, Logger: n.cfg.Logger, Metrics: n.metrics, Dirs: append([]string{b.Cache.Dir}, b.LogDirs...),
-		Bind: n.cfg.Network.Listen, Share: n.acceptPeersOnListener, Keys: n.keys, Quotas: n.quotas, SASL: n.sasl,
-		MaxSockets: n.descriptors.Total() / 2, Descriptors: n.descriptors, ProtectedListener: server.ProtectedListener(b), IdleMax: b.ConnectionsMaxIdle,
-		MaxRequestBytes: int(b.SocketRequestMaxBytes), SendBufferBytes: int(b.SocketSendBytes), ReceiveBufferBytes: int(b.SocketReceiveBytes),
+		Handler:            lazyHandler{n},
+		Logger:             n.cfg.Logger,
+		Metrics:            n.metrics,
+		Dirs:               append([]string{b.Cache.Dir}, b.LogDirs...),
+		Bind:               n.cfg.Network.Listen,
+		Share:              n.acceptPeersOnListener,
+		Keys:               n.keys,
+		Quotas:             n.quotas,
+		SASL:               n.sasl,
+		MaxSockets:         n.descriptors.Total() / 2,
+		Descriptors:        n.descriptors,
+		ProtectedListener:  server.ProtectedListener(b),
+		IdleMax:            b.ConnectionsMaxIdle,
+		MaxRequestBytes:    int(b.SocketRequestMaxBytes),
+		SendBufferBytes:    int(b.SocketSendBytes),
+		ReceiveBufferBytes: int(b.SocketReceiveBytes),
 	})
 	n.onClose("listeners", n.server.Close)
 	for i, e := range b.Listeners {

@@ -18,8 +18,12 @@ import (
 // so the node stays reachable until its metadata plane has stopped.
 func (n *Node) openPeerConnections(context.Context) (err error) {
 	n.nodeAuth, err = nodeauth.New(nodeauth.Config{
-		Broker: &n.cfg.Broker, Keys: n.keys.ForListener, Logins: n.sasl, Audit: n.audit, Logger: n.cfg.Logger,
-		Image: func() *image.Image { return n.meta.ImageIfOpen() },
+		Broker: &n.cfg.Broker,
+		Keys:   n.keys.ForListener,
+		Logins: n.sasl,
+		Audit:  n.audit,
+		Logger: n.cfg.Logger,
+		Image:  func() *image.Image { return n.meta.ImageIfOpen() },
 	})
 	if err != nil {
 		return &ExitError{Code: ExitConfig, Err: err}

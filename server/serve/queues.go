@@ -17,7 +17,11 @@ import (
 func (n *Node) newSharePartitionManager() *queuecoord.Queues {
 	b := n.cfg.Broker
 	queues := queuecoord.New(queuecoord.Config{
-		Self: cluster.BrokerID(b.NodeID), Watch: n.meta, Groups: n.groups, GroupsTopic: groupcoord.Topic, Submit: tierCheckingSubmitter{n}.Submit,
+		Self:        cluster.BrokerID(b.NodeID),
+		Watch:       n.meta,
+		Groups:      n.groups,
+		GroupsTopic: groupcoord.Topic,
+		Submit:      tierCheckingSubmitter{n}.Submit,
 		Replica: func(tp cluster.TopicPartition) (queuecoord.Replica, error) {
 			p, err := n.replicas.Get(tp)
 			if errors.Is(err, replicas.ErrOffline) {
@@ -31,9 +35,12 @@ func (n *Node) newSharePartitionManager() *queuecoord.Queues {
 		TopicSettings: func(img *image.Image, t *image.Topic) config.Topic {
 			return config.EffectiveTopic(api.ConfigLayers(&b, img, t))
 		},
-		SessionsMax: int(b.Groups.Share.MaxSessions), RemoteLimit: &n.tierLimits.fetch,
+		SessionsMax:        int(b.Groups.Share.MaxSessions),
+		RemoteLimit:        &n.tierLimits.fetch,
 		RefuseAutoCreation: n.refuseAutoCreation,
-		Mesh:               n.mesh, LimitHit: n.metrics.LimitHit, Logger: n.cfg.Logger,
+		Mesh:               n.mesh,
+		LimitHit:           n.metrics.LimitHit,
+		Logger:             n.cfg.Logger,
 	})
 	n.metrics.DeclareLimit(queuecoord.LimitSessions)
 	n.registry.MustRegister(queues)

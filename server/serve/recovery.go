@@ -17,7 +17,12 @@ func (n *Node) detectStaleMetadata(context.Context) (err error) {
 		found = n.meta.IndexBeforeStart()
 	}
 	n.recovery, err = recovery.Inspect(recovery.Config{
-		FS: n.cfg.FS, Broker: n.cfg.Broker, Dirs: n.dirs, Metadata: n.meta, FoundIndex: found, Logger: n.cfg.Logger,
+		FS:         n.cfg.FS,
+		Broker:     n.cfg.Broker,
+		Dirs:       n.dirs,
+		Metadata:   n.meta,
+		FoundIndex: found,
+		Logger:     n.cfg.Logger,
 	})
 	if err != nil {
 		return &ExitError{Code: ExitDirectory, Err: fmt.Errorf("comparing metadata.log.dir with the logs: %w", err)}
@@ -75,8 +80,15 @@ func (n *Node) startRestoreCheck(ctx context.Context) {
 // startRestoreGuard blocks writes to restored partitions for which the object store has newer data.
 func (n *Node) startRestoreGuard(ctx context.Context) (err error) {
 	n.guard, err = recovery.StartGuard(ctx, recovery.GuardConfig{
-		Broker: n.cfg.Broker, Files: n.storeFiles(), Store: n.store, Ownership: n.ownership, Metadata: n.meta, CatchUp: n.catchUpCatalog,
-		Mesh: n.mesh, Released: n.notifyArchiver, Logger: n.cfg.Logger,
+		Broker:            n.cfg.Broker,
+		Files:             n.storeFiles(),
+		Store:             n.store,
+		Ownership:         n.ownership,
+		Metadata:          n.meta,
+		CatchUp:           n.catchUpCatalog,
+		Mesh:              n.mesh,
+		Released:          n.notifyArchiver,
+		Logger:            n.cfg.Logger,
 		Check:             n.restoreCheck,
 		RepairIsFinal:     n.recovery.IsFinal(),
 		ReservedSchemaIDs: registrycoord.ReservedIDsMax,

@@ -19,9 +19,15 @@ import (
 func (n *Node) register(ctx context.Context) error {
 	b := n.cfg.Broker
 	reg := request.RegisterBroker{
-		Broker: cluster.BrokerID(b.NodeID), Incarnation: n.meta.Incarnation(), Rack: b.Rack, LogDirs: n.dirs.IDs(),
-		Features: backup.WithCredentialsFeature(image.SupportedFeatures(), b), PreviousEpoch: n.dirs.PreviousEpoch(), Defaults: b.SharedDefaults(),
-		Missing: n.replicas.MissingReplicas(), Incomplete: n.replicas.IncompleteReplicas(),
+		Broker:        cluster.BrokerID(b.NodeID),
+		Incarnation:   n.meta.Incarnation(),
+		Rack:          b.Rack,
+		LogDirs:       n.dirs.IDs(),
+		Features:      backup.WithCredentialsFeature(image.SupportedFeatures(), b),
+		PreviousEpoch: n.dirs.PreviousEpoch(),
+		Defaults:      b.SharedDefaults(),
+		Missing:       n.replicas.MissingReplicas(),
+		Incomplete:    n.replicas.IncompleteReplicas(),
 	}
 	reg.Defaults[config.ReplicaLimitEntry] = strconv.Itoa(n.descriptors.ReplicaLimit())
 	if b.UsesSilenceTimeout() {
@@ -35,10 +41,21 @@ func (n *Node) register(ctx context.Context) error {
 		peers = n.meta
 	}
 	n.lifecycle = lifecycle.Start(lifecycle.Config{
-		Cluster: peers, Ping: n.mesh.Ping, Failed: n.reportFatal, ReplicaLimit: n.descriptors.ReplicaLimit,
-		Submit: n.meta, Registration: reg, HeartbeatEvery: b.HeartbeatInterval, RequestTimeout: b.SessionTimeout / 2,
-		RegistrationTimeout: b.RegistrationTimeout, Activate: n.replicas.Activate, AppliedIndex: n.replicas.AppliedIndex,
-		OfflineDirs: n.replicas.OfflineDirs, Cordoned: n.replicas.CordonedDirs, Disks: n.disks.Condition, Logger: n.cfg.Logger,
+		Cluster:             peers,
+		Ping:                n.mesh.Ping,
+		Failed:              n.reportFatal,
+		ReplicaLimit:        n.descriptors.ReplicaLimit,
+		Submit:              n.meta,
+		Registration:        reg,
+		HeartbeatEvery:      b.HeartbeatInterval,
+		RequestTimeout:      b.SessionTimeout / 2,
+		RegistrationTimeout: b.RegistrationTimeout,
+		Activate:            n.replicas.Activate,
+		AppliedIndex:        n.replicas.AppliedIndex,
+		OfflineDirs:         n.replicas.OfflineDirs,
+		Cordoned:            n.replicas.CordonedDirs,
+		Disks:               n.disks.Condition,
+		Logger:              n.cfg.Logger,
 	})
 	n.registered.Store(n.lifecycle)
 	unfollow := func() {}
@@ -71,7 +88,11 @@ func (n *Node) register(ctx context.Context) error {
 
 func (n *Node) handoverConfig() lifecycle.HandoverConfig {
 	return lifecycle.HandoverConfig{
-		Self: cluster.BrokerID(n.cfg.Broker.NodeID), Metadata: n.meta, Roles: n.replicas, Disks: n.disks, Logger: n.cfg.Logger,
+		Self:     cluster.BrokerID(n.cfg.Broker.NodeID),
+		Metadata: n.meta,
+		Roles:    n.replicas,
+		Disks:    n.disks,
+		Logger:   n.cfg.Logger,
 		Replicas: replicaIteratorAs(n, func(p *partition.Partition) lifecycle.Replica { return p })(),
 	}
 }

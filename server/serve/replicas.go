@@ -15,17 +15,37 @@ import (
 
 func (n *Node) startReplicas(ctx context.Context) error {
 	n.replicas = replicas.New(replicas.Config{
-		FS: n.cfg.FS, Dirs: n.dirs, Broker: n.cfg.Broker, Watch: n.meta, ImageComplete: true, Remote: withPlantedBug(n.remote), Keeper: n.remote,
-		Now: n.cfg.Now, Logger: n.cfg.Logger, Hook: n.cfg.Hook, Failed: n.reportFatal, Assign: n.assignDirs, Ballast: n.onDisk,
+		FS:            n.cfg.FS,
+		Dirs:          n.dirs,
+		Broker:        n.cfg.Broker,
+		Watch:         n.meta,
+		ImageComplete: true,
+		Remote:        withPlantedBug(n.remote),
+		Keeper:        n.remote,
+		Now:           n.cfg.Now,
+		Logger:        n.cfg.Logger,
+		Hook:          n.cfg.Hook,
+		Failed:        n.reportFatal,
+		Assign:        n.assignDirs,
+		Ballast:       n.onDisk,
 		OnDirOffline: func() {
 			if l := n.registered.Load(); l != nil {
 				l.HeartbeatNow()
 			}
 		},
-		Replication: roleObserver{n.replication}, ISR: n.replication, Throttles: n.throttles,
-		Withheld: n.guard.Withheld, Hosting: n.coordinated, Index: n.keyIndex, CatchUp: n.catchUpCatalog, OnCompaction: n.cfg.Compacting,
-		Deletions: n.guard,
-		OnOffer:   n.notifyArchiver, Descriptors: n.descriptors, CheckLeader: n.replication.CheckLeader, Recheck: n.remote.Recheck,
+		Replication:  roleObserver{n.replication},
+		ISR:          n.replication,
+		Throttles:    n.throttles,
+		Withheld:     n.guard.Withheld,
+		Hosting:      n.coordinated,
+		Index:        n.keyIndex,
+		CatchUp:      n.catchUpCatalog,
+		OnCompaction: n.cfg.Compacting,
+		Deletions:    n.guard,
+		OnOffer:      n.notifyArchiver,
+		Descriptors:  n.descriptors,
+		CheckLeader:  n.replication.CheckLeader,
+		Recheck:      n.remote.Recheck,
 	})
 	if err := n.replicas.Start(ctx); err != nil {
 		var dir *logdir.Error

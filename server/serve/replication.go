@@ -17,10 +17,18 @@ func (n *Node) startReplication(context.Context) error {
 		n.cfg.Logger.Warn("replica.selector.class is ignored: only Kafka's RackAwareReplicaSelector is built in", "class", class)
 	}
 	n.throttles = replicaquota.New(replicaquota.Config{
-		Self: cluster.BrokerID(b.NodeID), Static: b.Static, Image: n.meta.Image, Logger: n.cfg.Logger, Registry: n.registry,
+		Self:     cluster.BrokerID(b.NodeID),
+		Static:   b.Static,
+		Image:    n.meta.Image,
+		Logger:   n.cfg.Logger,
+		Registry: n.registry,
 	})
 	n.replication = replication.Start(replication.Config{
-		Self: cluster.BrokerID(b.NodeID), Mesh: n.mesh, Source: n.replicationSource, Controller: n.meta, LogDirs: b.LogDirs,
+		Self:       cluster.BrokerID(b.NodeID),
+		Mesh:       n.mesh,
+		Source:     n.replicationSource,
+		Controller: n.meta,
+		LogDirs:    b.LogDirs,
 		BrokerEpoch: func() cluster.BrokerEpoch {
 			if l := n.registered.Load(); l != nil {
 				return l.Epoch()
@@ -29,9 +37,18 @@ func (n *Node) startReplication(context.Context) error {
 		},
 		CheckFiles:     func(tp cluster.TopicPartition) error { return n.replicas.CheckFiles(tp) },
 		LowDirs:        func() []cluster.DirectoryID { return n.replicas.Space.LowDirs() },
-		PartitionBytes: b.ReplicaFetchBytes, ResponseBytes: b.ReplicaResponseBytes, Wait: b.ReplicaFetchWait,
-		Backoff: b.ReplicaFetchBackoff, SocketTimeout: b.ReplicaSocketTimeout, LagMax: b.ReplicaLagMax,
-		Logger: n.cfg.Logger, Throttles: n.throttles, Bundles: n.bundles, Traffic: n.traffic, Registry: n.registry, LimitHit: n.metrics.LimitHit,
+		PartitionBytes: b.ReplicaFetchBytes,
+		ResponseBytes:  b.ReplicaResponseBytes,
+		Wait:           b.ReplicaFetchWait,
+		Backoff:        b.ReplicaFetchBackoff,
+		SocketTimeout:  b.ReplicaSocketTimeout,
+		LagMax:         b.ReplicaLagMax,
+		Logger:         n.cfg.Logger,
+		Throttles:      n.throttles,
+		Bundles:        n.bundles,
+		Traffic:        n.traffic,
+		Registry:       n.registry,
+		LimitHit:       n.metrics.LimitHit,
 	})
 	unsubscribe := n.meta.Subscribe(func(img *image.Image, d *image.Delta) {
 		n.throttles.Observe(img, d)

@@ -25,8 +25,12 @@ import (
 func (n *Node) serve(context.Context) error {
 	var leads api.Leadership
 	submits := topiccreate.Config{
-		Self: cluster.BrokerID(n.cfg.Broker.NodeID), Metadata: n.meta, Controller: tierCheckingSubmitter{n}, Mesh: n.mesh,
-		AwaitLeadership: n.replicas.AwaitLeadership, DiskFull: n.ballast.Spent,
+		Self:            cluster.BrokerID(n.cfg.Broker.NodeID),
+		Metadata:        n.meta,
+		Controller:      tierCheckingSubmitter{n},
+		Mesh:            n.mesh,
+		AwaitLeadership: n.replicas.AwaitLeadership,
+		DiskFull:        n.ballast.Spent,
 	}
 	if n.cfg.Broker.CanFormCluster() {
 		n.leadership = lifecycle.NewLeadership(n.handoverConfig())
@@ -37,14 +41,38 @@ func (n *Node) serve(context.Context) error {
 	n.forwarder = n.newForwarder()
 	n.queues = n.newSharePartitionManager()
 	n.handler = api.New(api.Config{
-		Cluster: servingCluster{topiccreate.New(submits), n}, Replicas: hostedReplicas{n.replicas}, LogDirs: logDirs{n.replicas}, ReportCordons: n.reportCordonedLogDirs, KeyStores: n.keyChanges, Groups: n.groups, GroupAdmin: n.groups,
-		Refusals: api.NewRefusedWriteCounts(n.registry), Errors: api.NewErrorCounts(n.registry), CatchUp: n.meta.CatchUp, Status: n.statusOrSchemaHandler(), RunAction: n.runAction,
-		AskLeader: n.forwardToLeader, Forwarder: n.forwarder, ShareGroups: n.groups, Queues: n.queues, Authorizer: n.authorizer, Audit: n.audit, LogLevel: n.cfg.LogLevel, Traffic: n.traffic,
-		Broker: n.cfg.Broker, BrokerEpoch: func() cluster.BrokerEpoch { return n.lifecycle.Epoch() }, Leadership: leads, Transactions: n.transactions, Verifier: n.router,
+		Cluster:            servingCluster{topiccreate.New(submits), n},
+		Replicas:           hostedReplicas{n.replicas},
+		LogDirs:            logDirs{n.replicas},
+		ReportCordons:      n.reportCordonedLogDirs,
+		KeyStores:          n.keyChanges,
+		Groups:             n.groups,
+		GroupAdmin:         n.groups,
+		Refusals:           api.NewRefusedWriteCounts(n.registry),
+		Errors:             api.NewErrorCounts(n.registry),
+		CatchUp:            n.meta.CatchUp,
+		Status:             n.statusOrSchemaHandler(),
+		RunAction:          n.runAction,
+		AskLeader:          n.forwardToLeader,
+		Forwarder:          n.forwarder,
+		ShareGroups:        n.groups,
+		Queues:             n.queues,
+		Authorizer:         n.authorizer,
+		Audit:              n.audit,
+		LogLevel:           n.cfg.LogLevel,
+		Traffic:            n.traffic,
+		Broker:             n.cfg.Broker,
+		BrokerEpoch:        func() cluster.BrokerEpoch { return n.lifecycle.Epoch() },
+		Leadership:         leads,
+		Transactions:       n.transactions,
+		Verifier:           n.router,
 		AwaitProtection:    n.meta.AwaitProtection,
 		RefuseAutoCreation: n.refuseAutoCreation,
 		SaveBeforeDeletion: n.saveBeforeDeletion,
-		RemoteFetchLimit:   &n.tierLimits.fetch, LimitHit: n.metrics.LimitHit, Conversions: api.NewRecordConversionCounts(n.registry), Logger: n.cfg.Logger,
+		RemoteFetchLimit:   &n.tierLimits.fetch,
+		LimitHit:           n.metrics.LimitHit,
+		Conversions:        api.NewRecordConversionCounts(n.registry),
+		Logger:             n.cfg.Logger,
 	})
 	peer.Handle(n.mesh, api.ForwardRPCMethod, peer.InterBroker, func(ctx context.Context, _ peer.Identity, f api.ForwardedRequest) ([]byte, error) {
 		return n.handler.AnswerForwarded(ctx, f)

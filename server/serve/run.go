@@ -66,7 +66,14 @@ func Run(src configfile.Sources, p Process) error {
 		logWarning(logger, w)
 	}
 	cfg := Config{
-		Broker: broker, Version: p.Version, Commit: p.Commit, Logger: logger, LogLevel: level, Hook: stepHook(), Console: p.Console, Attach: p.Attach,
+		Broker:   broker,
+		Version:  p.Version,
+		Commit:   p.Commit,
+		Logger:   logger,
+		LogLevel: level,
+		Hook:     stepHook(),
+		Console:  p.Console,
+		Attach:   p.Attach,
 		Profiles: p.Profiles,
 		Failed:   func(err error) { cancel(err) },
 	}

@@ -68,9 +68,15 @@ func (n *Node) listenForSchemaRegistry() (err error) {
 func (n *Node) startSchemaRegistry(ctx context.Context, restored bool) error {
 	b := n.cfg.Broker
 	n.schemas.log = registrycoord.New(registrycoord.Config{
-		Self: cluster.BrokerID(b.NodeID), Image: n.meta.Image, CatchUp: n.catchUpCatalog, Submit: tierCheckingSubmitter{n}.Submit,
+		Self:     cluster.BrokerID(b.NodeID),
+		Image:    n.meta.Image,
+		CatchUp:  n.catchUpCatalog,
+		Submit:   tierCheckingSubmitter{n}.Submit,
 		NewTopic: func(img *image.Image, tiered bool) request.NewTopic { return api.SchemasTopicFor(img, b, tiered) },
-		Mesh:     n.mesh, Replica: n.replicas.Get, Now: n.cfg.Now, Attached: n.attached(),
+		Mesh:     n.mesh,
+		Replica:  n.replicas.Get,
+		Now:      n.cfg.Now,
+		Attached: n.attached(),
 		HasStore: func(ctx context.Context) (has bool, err error) {
 			if has = !n.attached() && n.backup.StoreInUse(); has && n.ownership.MayWrite() != nil {
 				_, err = n.ownership.Check(ctx)

@@ -21,8 +21,11 @@ const reservedInodes = 32
 // and again after the space was used. An in-memory disk needs none.
 func (n *Node) keepMetadataSpaceReserved(onDisk bool) {
 	n.ballast = disk.NewBallast(n.cfg.FS, disk.BallastConfig{
-		Name: path.Join(n.cfg.Broker.MetadataLogDir, reservedSpaceFileName), MaxBytes: reservedSpaceMaxBytes, Logger: n.cfg.Logger,
-		Of: "the metadata directory", Effect: "no topic is created until there is room again",
+		Name:      path.Join(n.cfg.Broker.MetadataLogDir, reservedSpaceFileName),
+		MaxBytes:  reservedSpaceMaxBytes,
+		Logger:    n.cfg.Logger,
+		Of:        "the metadata directory",
+		Effect:    "no topic is created until there is room again",
 		MaxInodes: reservedInodes,
 	})
 	n.onDisk = onDisk

@@ -13,22 +13,49 @@ import (
 // newReporter creates the status reporter, once the metadata is open. The broker's components are added later.
 func (n *Node) newReporter() *status.Reporter {
 	return &status.Reporter{
-		Self: cluster.BrokerID(n.cfg.Broker.NodeID), Broker: &n.cfg.Broker, Version: n.cfg.Version, Now: n.cfg.Now,
-		Meta: n.meta, Mesh: n.mesh, Disks: n.disks, Serving: n.ready.Load, Authorizer: n.authorizer, Audit: n.audit,
-		Logger: n.cfg.Logger, LogLevel: n.cfg.LogLevel, ReplicaLimit: n.descriptors.ReplicaLimit(),
+		Self:         cluster.BrokerID(n.cfg.Broker.NodeID),
+		Broker:       &n.cfg.Broker,
+		Version:      n.cfg.Version,
+		Now:          n.cfg.Now,
+		Meta:         n.meta,
+		Mesh:         n.mesh,
+		Disks:        n.disks,
+		Serving:      n.ready.Load,
+		Authorizer:   n.authorizer,
+		Audit:        n.audit,
+		Logger:       n.cfg.Logger,
+		LogLevel:     n.cfg.LogLevel,
+		ReplicaLimit: n.descriptors.ReplicaLimit(),
 	}
 }
 
 func (n *Node) attachBrokerToStatusReporter(context.Context) error {
 	n.status.Parts = &status.BrokerParts{
-		Lifecycle: n.lifecycle, Store: n.store.Location(), Meter: &n.meter, Cache: n.cache, Remote: n.remote,
-		Archiver: n.archiver, Sweeper: n.sweeper, Compactor: n.compactor, CopyLimit: &n.tierLimits.copy,
-		Withheld: n.guard.Problem, Gate: n.location, Ownership: n.ownership, PlanRecovery: n.recoveries.Plan, Quotas: n.quotas,
-		Follower: n.follower, PlanAttachment: n.recoveries.PlanAttachment,
-		Verifier: n.newVerifier(), Backup: n.backup, Groups: n.groups, Queues: n.queues, Mirrors: n.mirrors,
-		Bundles: n.bundles, Zones: &billing.ZoneMeter{Traffic: n.traffic, Direct: n.forwarder.StoreBypassBytesByCause},
-		Flusher:       n.flushes,
-		ReadBackBytes: n.metrics.RemoteFetchBytes,
+		Lifecycle:      n.lifecycle,
+		Store:          n.store.Location(),
+		Meter:          &n.meter,
+		Cache:          n.cache,
+		Remote:         n.remote,
+		Archiver:       n.archiver,
+		Sweeper:        n.sweeper,
+		Compactor:      n.compactor,
+		CopyLimit:      &n.tierLimits.copy,
+		Withheld:       n.guard.Problem,
+		Gate:           n.location,
+		Ownership:      n.ownership,
+		PlanRecovery:   n.recoveries.Plan,
+		Quotas:         n.quotas,
+		Follower:       n.follower,
+		PlanAttachment: n.recoveries.PlanAttachment,
+		Verifier:       n.newVerifier(),
+		Backup:         n.backup,
+		Groups:         n.groups,
+		Queues:         n.queues,
+		Mirrors:        n.mirrors,
+		Bundles:        n.bundles,
+		Zones:          &billing.ZoneMeter{Traffic: n.traffic, Direct: n.forwarder.StoreBypassBytesByCause},
+		Flusher:        n.flushes,
+		ReadBackBytes:  n.metrics.RemoteFetchBytes,
 		CoordinatorsReady: func() (bool, []string) {
 			if n.coordinatorsReady.Load() {
 				return true, nil

@@ -38,10 +38,16 @@ func (n *Node) openStore(ctx context.Context) error {
 	}
 	n.onClose("object store", func(context.Context) error { return n.store.Close() })
 	n.location = location.New(location.Config{
-		Broker: b, Files: n.storeFiles(), Mesh: n.mesh, Store: n.store, Logger: n.cfg.Logger,
-		Private: n.cfg.Store == nil && !n.store.Location().IsBucket(), Implied: implied,
-		Metadata: func() location.Metadata { return n.meta }, LastWriter: backup.LastWriter,
-		Point: n.meta.HistoryPoint,
+		Broker:     b,
+		Files:      n.storeFiles(),
+		Mesh:       n.mesh,
+		Store:      n.store,
+		Logger:     n.cfg.Logger,
+		Private:    n.cfg.Store == nil && !n.store.Location().IsBucket(),
+		Implied:    implied,
+		Metadata:   func() location.Metadata { return n.meta },
+		LastWriter: backup.LastWriter,
+		Point:      n.meta.HistoryPoint,
 		// A closure, because the guard starts later.
 		AwaitRestoreCheck: func(ctx context.Context) error { return n.guard.AwaitRestoreCheck(ctx) },
 	})
@@ -66,9 +72,17 @@ func (n *Node) startTier(ctx context.Context) error {
 	})
 	n.follower = n.newFollower()
 	n.remote = remotelog.New(remotelog.Config{
-		Store: n.store, Catalog: n.Catalog(), Submitter: n.meta, Cache: n.cache, ChunkBytes: b.Cache.ChunkBytes,
-		Location: n.ownership.Location, Clustered: n.clustered, CatchUp: n.catchUpCatalog, Logger: n.cfg.Logger, Topic: n.topic,
-		Refresh: n.refreshObjects,
+		Store:      n.store,
+		Catalog:    n.Catalog(),
+		Submitter:  n.meta,
+		Cache:      n.cache,
+		ChunkBytes: b.Cache.ChunkBytes,
+		Location:   n.ownership.Location,
+		Clustered:  n.clustered,
+		CatchUp:    n.catchUpCatalog,
+		Logger:     n.cfg.Logger,
+		Topic:      n.topic,
+		Refresh:    n.refreshObjects,
 	})
 	cancel := n.meta.Catalog().SubscribeCatalog(func(tp cluster.TopicPartition) {
 		if _, exists := n.meta.Image().TopicByID(tp.Topic); !exists {

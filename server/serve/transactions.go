@@ -14,10 +14,17 @@ import (
 // replicas open, because they notify it.
 func (n *Node) startTransactions(context.Context) error {
 	n.transactions = txncoord.New(txncoord.Config{
-		Node: cluster.BrokerID(n.cfg.Broker.NodeID), Transactions: n.cfg.Broker.Transactions,
-		Views: n.views, Markers: n.router, Image: n.meta.Image, Leads: n.holdsLeadershipLease,
+		Node:          cluster.BrokerID(n.cfg.Broker.NodeID),
+		Transactions:  n.cfg.Broker.Transactions,
+		Views:         n.views,
+		Markers:       n.router,
+		Image:         n.meta.Image,
+		Leads:         n.holdsLeadershipLease,
 		NewProducerID: func(ctx context.Context) (cluster.ProducerID, error) { return n.handler.NewProducerID(ctx) },
-		Now:           n.cfg.Now, Hook: n.cfg.Hook, LimitHit: n.metrics.LimitHit, Logger: n.cfg.Logger,
+		Now:           n.cfg.Now,
+		Hook:          n.cfg.Hook,
+		LimitHit:      n.metrics.LimitHit,
+		Logger:        n.cfg.Logger,
 	})
 	n.coordinated[txn.Topic] = n.transactions.Runtime()
 	n.router.SetCoordinator(n.transactions)

@@ -14,8 +14,12 @@ import (
 // the coordinators that use it.
 func (n *Node) startTransactionRouter(context.Context) error {
 	n.router = txnroute.New(txnroute.Config{
-		Self: cluster.BrokerID(n.cfg.Broker.NodeID), Watch: n.meta, Logs: txnMarkerAppender{n}, Mesh: n.mesh,
-		LimitHit: n.metrics.LimitHit, Logger: n.cfg.Logger,
+		Self:     cluster.BrokerID(n.cfg.Broker.NodeID),
+		Watch:    n.meta,
+		Logs:     txnMarkerAppender{n},
+		Mesh:     n.mesh,
+		LimitHit: n.metrics.LimitHit,
+		Logger:   n.cfg.Logger,
 	})
 	n.onClose("calls of transactions", func(context.Context) error { return n.router.Close() })
 	return nil
@@ -35,7 +39,11 @@ func (t txnMarkerAppender) AppendMarker(tp cluster.TopicPartition, epoch cluster
 		return nil, partition.ErrNotLeader
 	}
 	req := partition.Marker{
-		ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch, CoordinatorEpoch: m.CoordinatorEpoch, Commit: m.Commit, TxnVersion: m.Version,
+		ProducerID:       m.ProducerID,
+		ProducerEpoch:    m.ProducerEpoch,
+		CoordinatorEpoch: m.CoordinatorEpoch,
+		Commit:           m.Commit,
+		TxnVersion:       m.Version,
 	}.Request(t.n.cfg.Now().UnixMilli())
 	req.CurrentLeaderEpoch = epoch
 	_, ack, err := p.Append(req)

@@ -11,8 +11,17 @@ import (
 // newVerifier creates the service behind `tier verify`, and starts repairing damaged objects. n.sweeper must be set.
 func (n *Node) newVerifier() *verify.Service {
 	v := verify.NewService(verify.Config{
-		Store: n.store, Catalog: n.Catalog(), Image: n.meta.Image, Layout: n.ownership.LayoutForReading, CatchUp: n.catchUpCatalog, Sweeper: n.sweeper,
-		Remote: n.remote, Save: n.repairs.SaveFindings, Self: n.status.Self, Mesh: n.mesh, ConfirmPath: n.location.ConfirmPath,
+		Store:       n.store,
+		Catalog:     n.Catalog(),
+		Image:       n.meta.Image,
+		Layout:      n.ownership.LayoutForReading,
+		CatchUp:     n.catchUpCatalog,
+		Sweeper:     n.sweeper,
+		Remote:      n.remote,
+		Save:        n.repairs.SaveFindings,
+		Self:        n.status.Self,
+		Mesh:        n.mesh,
+		ConfirmPath: n.location.ConfirmPath,
 	})
 	n.onClose("verify", func(context.Context) error {
 		v.Close()
@@ -30,11 +39,24 @@ func (n *Node) newVerifier() *verify.Service {
 // segments needed for the repairs.
 func (n *Node) openObjectRepairer(context.Context) error {
 	n.repairs = repair.Open(repair.Config{
-		Self: n.mesh.Self().Node, Store: n.store, Ownership: n.ownership, Remote: n.remote, Image: n.meta.Image, Catalog: n.Catalog(),
-		Checker: n.location.Checker, Submitter: n.meta, CatchUp: n.catchUpCatalog, Mesh: n.mesh, Files: n.storeFiles(),
-		Replica: replicaLookupAs(n, func(p *partition.Partition) *partition.Partition { return p }),
-		Permit:  n.location.MayUpload, Limit: &n.tierLimits.copy, Scratch: n.scratch.Create, UploadDeadline: n.cfg.Broker.TierUploadDeadline,
-		Logger: n.cfg.Logger, Now: n.cfg.Now,
+		Self:           n.mesh.Self().Node,
+		Store:          n.store,
+		Ownership:      n.ownership,
+		Remote:         n.remote,
+		Image:          n.meta.Image,
+		Catalog:        n.Catalog(),
+		Checker:        n.location.Checker,
+		Submitter:      n.meta,
+		CatchUp:        n.catchUpCatalog,
+		Mesh:           n.mesh,
+		Files:          n.storeFiles(),
+		Replica:        replicaLookupAs(n, func(p *partition.Partition) *partition.Partition { return p }),
+		Permit:         n.location.MayUpload,
+		Limit:          &n.tierLimits.copy,
+		Scratch:        n.scratch.Create,
+		UploadDeadline: n.cfg.Broker.TierUploadDeadline,
+		Logger:         n.cfg.Logger,
+		Now:            n.cfg.Now,
 	})
 	return nil
 }

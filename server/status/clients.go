@@ -18,8 +18,15 @@ func (r *Reporter) localClientUsage(cluster.TopicID) []report.Client {
 	var clients []report.Client
 	for _, u := range r.Parts.Quotas.Usage() {
 		clients = append(clients, report.Client{
-			User: u.User, ClientID: u.ClientID, Connections: u.Connections, PeriodMs: u.Period.Milliseconds(),
-			ProducedBytes: u.Produced, FetchedBytes: u.Fetched, Requests: u.Requests, RequestMicros: u.Work.Microseconds(), Throttled: u.Throttled,
+			User:          u.User,
+			ClientID:      u.ClientID,
+			Connections:   u.Connections,
+			PeriodMs:      u.Period.Milliseconds(),
+			ProducedBytes: u.Produced,
+			FetchedBytes:  u.Fetched,
+			Requests:      u.Requests,
+			RequestMicros: u.Work.Microseconds(),
+			Throttled:     u.Throttled,
 		})
 	}
 	busiest := map[report.Client]bool{}

@@ -70,9 +70,18 @@ func (r *Reporter) PartitionHealth(img *image.Image) report.Cluster {
 			// A replica that a reassignment is adding does not count as under-replication, as in Apache Kafka.
 			factor := len(p.Replicas) - len(p.Adding)
 			row := report.Partition{
-				Topic: t.Name, Partition: int32(i), Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, Replicas: p.Replicas,
-				ISR: append([]cluster.BrokerID{}, p.ISR...), MinISR: int(p.MinISR), Adding: p.Adding, Removing: p.Removing,
-				Recovering: t.Hold == cluster.HoldOffline, Attaching: t.Hold == cluster.HoldOffline && t.IsAttached(), Protected: t.Protected(),
+				Topic:       t.Name,
+				Partition:   int32(i),
+				Leader:      p.Leader,
+				LeaderEpoch: p.LeaderEpoch,
+				Replicas:    p.Replicas,
+				ISR:         append([]cluster.BrokerID{}, p.ISR...),
+				MinISR:      int(p.MinISR),
+				Adding:      p.Adding,
+				Removing:    p.Removing,
+				Recovering:  t.Hold == cluster.HoldOffline,
+				Attaching:   t.Hold == cluster.HoldOffline && t.IsAttached(),
+				Protected:   t.Protected(),
 			}
 			if row.MinISR == 0 { // metadata of format level 1 does not record a partition's minimum ISR
 				row.MinISR = settings().MinISR(factor)

@@ -80,7 +80,11 @@ func TestARemovedVoterIsNotMissing(t *testing.T) {
 
 func TestAnAdminURLOnEveryAddressGetsTheNodesHost(t *testing.T) {
 	for bound, want := range map[string]string{
-		"http://:1": "http://b:1", "https://0.0.0.0:1": "https://b:1", "http://[::]:1": "http://b:1", "http://other:1": "http://other:1", "": "",
+		"http://:1":         "http://b:1",
+		"https://0.0.0.0:1": "https://b:1",
+		"http://[::]:1":     "http://b:1",
+		"http://other:1":    "http://other:1",
+		"":                  "",
 	} {
 		assert.Equal(t, want, adminURLWithAdvertisedHost(bound, "b:9092"))
 	}

@@ -108,8 +108,15 @@ func (k *kit) listen(id cluster.BrokerID) *peer.Mesh {
 
 func (k *kit) reporter(id cluster.BrokerID, mesh *peer.Mesh) *Reporter {
 	return &Reporter{
-		Self: id, Mesh: mesh, Meta: k.meta, Broker: &config.Broker{}, Disks: &disk.Watchdog{}, Now: time.Now,
-		Logger: slog.New(slog.DiscardHandler), LogLevel: new(slog.LevelVar), Serving: func() bool { return true },
+		Self:     id,
+		Mesh:     mesh,
+		Meta:     k.meta,
+		Broker:   &config.Broker{},
+		Disks:    &disk.Watchdog{},
+		Now:      time.Now,
+		Logger:   slog.New(slog.DiscardHandler),
+		LogLevel: new(slog.LevelVar),
+		Serving:  func() bool { return true },
 	}
 }
 

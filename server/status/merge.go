@@ -73,9 +73,16 @@ func (r *Reporter) tierStatusFromCatalog(t *image.Topic, index int32) report.Tie
 	tp := cluster.TopicPartition{Topic: t.ID, Partition: index}
 	s, _ := r.Meta.Catalog().Summary(tp)
 	return report.TierPartition{
-		Attachment: r.describeAttachment(t, tp, r.Now()),
-		Topic:      t.Name, Partition: index, ReportedBy: cluster.NoBroker, LocalStartOffset: -1, LogEndOffset: -1,
-		LogStartOffset: s.LogStart, RemoteEndOffset: s.RemoteEnd, RemoteBytes: s.LiveBytes, RemoteSegments: s.LiveCount,
+		Attachment:       r.describeAttachment(t, tp, r.Now()),
+		Topic:            t.Name,
+		Partition:        index,
+		ReportedBy:       cluster.NoBroker,
+		LocalStartOffset: -1,
+		LogEndOffset:     -1,
+		LogStartOffset:   s.LogStart,
+		RemoteEndOffset:  s.RemoteEnd,
+		RemoteBytes:      s.LiveBytes,
+		RemoteSegments:   s.LiveCount,
 	}
 }
 
@@ -200,8 +207,13 @@ func (r *Reporter) Topic(ctx context.Context, q Query) (report.Topic, error) {
 func (r *Reporter) mergePartition(q Query, index int32, answers map[cluster.BrokerID]map[int32]report.PartitionState) report.PartitionState {
 	p, remote := q.topic.Partitions[index], r.tierStatusFromCatalog(q.topic, index)
 	row := report.PartitionState{
-		Partition: index, LogStartOffset: remote.LogStartOffset, RemoteEndOffset: remote.RemoteEndOffset, RemoteBytes: remote.RemoteBytes,
-		LocalStartOffset: -1, HighWatermark: -1, LogEndOffset: -1,
+		Partition:        index,
+		LogStartOffset:   remote.LogStartOffset,
+		RemoteEndOffset:  remote.RemoteEndOffset,
+		RemoteBytes:      remote.RemoteBytes,
+		LocalStartOffset: -1,
+		HighWatermark:    -1,
+		LogEndOffset:     -1,
 	}
 	source, copies := cluster.NoBroker, []report.ReplicaState{}
 	for _, id := range replicasLeaderFirst(p) {

@@ -27,7 +27,9 @@ func TestATierRowHasTheErrorsOfAllReplicas(t *testing.T) {
 	}
 	require.Equal(t, report.TierPartition{ReportedBy: 1, LastError: "denied; broker 3: damaged", Upload: now}, mergeTierRows(p, rows))
 	require.Equal(t, report.TierPartition{
-		ReportedBy: 2, LeaderMissing: true, LastError: "its leader, broker 1, did not report it; the figures are those of broker 2; denied",
+		ReportedBy:    2,
+		LeaderMissing: true,
+		LastError:     "its leader, broker 1, did not report it; the figures are those of broker 2; denied",
 	}, mergeTierRows(p, rows[1:2]), "a follower cannot predict an upload")
 }
 

@@ -56,8 +56,11 @@ func MirrorActions(mirrors *mirrorcoord.Coordinator, caller authorizer.Rights, b
 			}
 			timeout, _ := time.ParseDuration(query.Get("timeout")) // it is optional
 			p, err := apply(ctx, mirrorcoord.PromotionRequest{
-				Mirror: query.Get("name"), Topics: query["topic"], Execute: query.Get("execute") == "true",
-				AllowHiddenGroups: query.Get("allow-hidden-groups") == "true", Timeout: timeout,
+				Mirror:            query.Get("name"),
+				Topics:            query["topic"],
+				Execute:           query.Get("execute") == "true",
+				AllowHiddenGroups: query.Get("allow-hidden-groups") == "true",
+				Timeout:           timeout,
 			})
 			p.Topics, p.Groups = v.topics(p.Topics), v.groups(p.Groups)
 			p.Obstacles = v.findings(p.Obstacles)

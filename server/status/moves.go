@@ -69,8 +69,11 @@ func (r *Reporter) MoveSizes(ctx context.Context) request.Sizes {
 }
 
 var moveReasons = map[placement.MoveReason]report.MoveReason{
-	placement.BrokerLeaves: report.BrokerLeaves, placement.RackSpread: report.RackSpread, placement.TopicBalance: report.TopicBalance,
-	placement.BrokerBalance: report.BrokerBalance, placement.LeaderBalance: report.LeaderBalance,
+	placement.BrokerLeaves:   report.BrokerLeaves,
+	placement.RackSpread:     report.RackSpread,
+	placement.TopicBalance:   report.TopicBalance,
+	placement.BrokerBalance:  report.BrokerBalance,
+	placement.LeaderBalance:  report.LeaderBalance,
 	placement.DiskRelief:     report.DiskRelief,
 	placement.TrafficBalance: report.TrafficBalance,
 }

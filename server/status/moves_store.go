@@ -53,9 +53,13 @@ func (r *Reporter) movesBlockedByObjectStore(ctx context.Context, img *image.Ima
 	if len(cutOff) == 0 {
 		return nil
 	}
-	return []request.Wait{{Cause: waitingForObjectStore, Broker: cluster.NoBroker, Message: fmt.Sprintf(
-		"Broker %s cannot use the object store, which a new replica of a tiered topic needs. "+
-			"The moves go on once the store answers; `strandline tier status` shows its error.", strings.Join(cutOff, ","))}}
+	return []request.Wait{{
+		Cause:  waitingForObjectStore,
+		Broker: cluster.NoBroker,
+		Message: fmt.Sprintf(
+			"Broker %s cannot use the object store, which a new replica of a tiered topic needs. "+
+				"The moves go on once the store answers; `strandline tier status` shows its error.", strings.Join(cutOff, ",")),
+	}}
 }
 
 // waitingForObjectStore marks a move that waits for the object store. Its message names no topic.

@@ -25,7 +25,10 @@ func TestMovesHaveNoSizesWhileALeaderIsSilent(t *testing.T) {
 
 	b, _ := img.Broker(1)
 	img, _, err := img.Apply(image.Position{Index: img.Index() + 1, Term: 1}, command.Command{
-		Level: img.Level(), ControllerEpoch: 1, Sequence: img.Meta().Sequence + 1, Records: []command.Record{command.BrokerState{ID: 1, Epoch: b.Epoch}},
+		Level:           img.Level(),
+		ControllerEpoch: 1,
+		Sequence:        img.Meta().Sequence + 1,
+		Records:         []command.Record{command.BrokerState{ID: 1, Epoch: b.Epoch}},
 	})
 	require.NoError(t, err)
 	r.Meta = withImage{img: img}

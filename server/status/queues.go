@@ -82,10 +82,23 @@ func sharePartitionReport(topic string, stored group.StoredQueue, leaderState sh
 	if s == nil {
 		s = &queuecoord.Status{Summary: queue.NewTrimmed(stored.Queue, leaderState.LogStart).Summary()}
 	}
-	q := report.Queue{Topic: topic, Partition: stored.Partition, Start: int64(s.Start), QueueWork: report.QueueWork{
-		OldestAgeMs: leaderState.AgeMs, Held: map[string]int64{}, AwaitingRetry: s.Retrying, AwaitingDeadLetter: s.Dying,
-		Retries: s.Retries, DeadLetters: s.DeadLetters, Expired: s.Expired, Dropped: s.Dropped, DeadLetterError: s.Stuck, SaveError: s.Unsaved,
-	}}
+	q := report.Queue{
+		Topic:     topic,
+		Partition: stored.Partition,
+		Start:     int64(s.Start),
+		QueueWork: report.QueueWork{
+			OldestAgeMs:        leaderState.AgeMs,
+			Held:               map[string]int64{},
+			AwaitingRetry:      s.Retrying,
+			AwaitingDeadLetter: s.Dying,
+			Retries:            s.Retries,
+			DeadLetters:        s.DeadLetters,
+			Expired:            s.Expired,
+			Dropped:            s.Dropped,
+			DeadLetterError:    s.Stuck,
+			SaveError:          s.Unsaved,
+		},
+	}
 	for member, h := range s.Held {
 		q.Held[member] = h.Records
 	}

@@ -101,7 +101,10 @@ func (r *Reporter) aclEnforcement() report.ACLEnforcement {
 func (r *Reporter) whoami(_ context.Context, q Query) (report.Whoami, error) {
 	c := q.caller
 	return report.Whoami{
-		Principal: c.Principal, Host: c.Host().String(), Listener: c.Listener, ACLs: r.aclEnforcement(),
+		Principal: c.Principal,
+		Host:      c.Host().String(),
+		Listener:  c.Listener,
+		ACLs:      r.aclEnforcement(),
 		SuperUser: slices.Contains(r.Broker.SuperUsers, c.Principal),
 	}, nil
 }

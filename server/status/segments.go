@@ -185,7 +185,12 @@ func describeSegment(topic string, tp cluster.TopicPartition, s catalog.Segment)
 		base = s.Base
 	}
 	return report.TierSegment{
-		Topic: topic, Partition: tp.Partition, BaseOffset: base, LastOffset: s.ObjectLastOffset(base),
-		Bytes: s.Object.ObjectBytes, Key: s.Key, State: strings.ToLower(s.State.String()),
+		Topic:      topic,
+		Partition:  tp.Partition,
+		BaseOffset: base,
+		LastOffset: s.ObjectLastOffset(base),
+		Bytes:      s.Object.ObjectBytes,
+		Key:        s.Key,
+		State:      strings.ToLower(s.State.String()),
 	}
 }

@@ -43,10 +43,20 @@ func (r *Reporter) localTierStatus(topic cluster.TopicID) report.Tier {
 		}
 		summary, _ := r.Meta.Catalog().Summary(s.Partition)
 		t := report.TierPartition{
-			Topic: s.Topic, Partition: s.Partition.Partition, LogStartOffset: s.LogStartOffset, LocalStartOffset: s.LocalLogStartOffset,
-			RemoteEndOffset: s.RemoteEndOffset, LogEndOffset: s.LogEndOffset, LocalBytes: s.LocalBytes, ReportedBy: r.Self,
-			RemoteBytes: summary.LiveBytes, RemoteSegments: summary.LiveCount, PendingSegments: s.PendingSegments, PendingBytes: s.PendingBytes,
-			OpenTransaction: r.describeOldestOpenTransaction(&s), TierCompaction: r.tierCompaction(s.Partition, p.Settings()),
+			Topic:            s.Topic,
+			Partition:        s.Partition.Partition,
+			LogStartOffset:   s.LogStartOffset,
+			LocalStartOffset: s.LocalLogStartOffset,
+			RemoteEndOffset:  s.RemoteEndOffset,
+			LogEndOffset:     s.LogEndOffset,
+			LocalBytes:       s.LocalBytes,
+			ReportedBy:       r.Self,
+			RemoteBytes:      summary.LiveBytes,
+			RemoteSegments:   summary.LiveCount,
+			PendingSegments:  s.PendingSegments,
+			PendingBytes:     s.PendingBytes,
+			OpenTransaction:  r.describeOldestOpenTransaction(&s),
+			TierCompaction:   r.tierCompaction(s.Partition, p.Settings()),
 		}
 		if e := r.Parts.Backup.UnsavedRecords(&s); e.Records > 0 {
 			t.Unsaved = report.Unsaved{UnsavedRecords: e.Records, UnsavedSeconds: max(0, now.Sub(e.Since).Seconds())}

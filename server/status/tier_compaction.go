@@ -35,16 +35,30 @@ func (r *Reporter) tierCompaction(tp cluster.TopicPartition, settings config.Top
 
 func describeCompaction(s tiercompaction.Status, sum catalog.Summary, now time.Time) *report.TierCompaction {
 	c := &report.TierCompaction{
-		LiveBytes: s.LiveBytes, DeadBytes: s.DeadBytes, UnindexedBytes: s.UnindexedBytes, Tombstones: s.Tombstones, IndexedOffset: s.Indexed,
-		Activity: string(s.Activity), Detail: s.Detail, OverdueSeconds: s.Overdue.Seconds(), UnreadableBatches: s.UnreadableBatches,
-		Generation: sum.Generation, Floor: sum.Floor, CleanPoint: sum.CleanPoint, PurgePoint: sum.PurgePoint,
+		LiveBytes:         s.LiveBytes,
+		DeadBytes:         s.DeadBytes,
+		UnindexedBytes:    s.UnindexedBytes,
+		Tombstones:        s.Tombstones,
+		IndexedOffset:     s.Indexed,
+		Activity:          string(s.Activity),
+		Detail:            s.Detail,
+		OverdueSeconds:    s.Overdue.Seconds(),
+		UnreadableBatches: s.UnreadableBatches,
+		Generation:        sum.Generation,
+		Floor:             sum.Floor,
+		CleanPoint:        sum.CleanPoint,
+		PurgePoint:        sum.PurgePoint,
 	}
 	if !s.Until.IsZero() {
 		c.WaitSeconds = new(max(0, s.Until.Sub(now).Seconds()))
 	}
 	if f := s.Failure; f != nil {
 		c.Failure = &report.CompactionFailure{
-			During: string(f.During), Object: f.Object, Error: fmt.Sprint(f.Err), AgeSeconds: max(0, now.Sub(f.At).Seconds()), Count: f.Count,
+			During:     string(f.During),
+			Object:     f.Object,
+			Error:      fmt.Sprint(f.Err),
+			AgeSeconds: max(0, now.Sub(f.At).Seconds()),
+			Count:      f.Count,
 		}
 	}
 	return c

@@ -33,8 +33,12 @@ func (r *Reporter) localPartitions(topic cluster.TopicID) map[int32]report.Parti
 func (r *Reporter) configLayers(t *image.Topic) config.Layers {
 	img := r.Meta.Image()
 	return config.Layers{
-		Topic: t.Configs, Broker: img.BrokerConfig(r.Self), Cluster: img.BrokerConfig(cluster.NoBroker),
-		Static: img.WithRegisteredTopicDefaults(r.Broker.Static), TieredByDefault: t.Tiered, MinISRByDefault: t.Partitions[0].MinISR,
+		Topic:           t.Configs,
+		Broker:          img.BrokerConfig(r.Self),
+		Cluster:         img.BrokerConfig(cluster.NoBroker),
+		Static:          img.WithRegisteredTopicDefaults(r.Broker.Static),
+		TieredByDefault: t.Tiered,
+		MinISRByDefault: t.Partitions[0].MinISR,
 	}
 }
 

@@ -13,8 +13,11 @@ func (r *Reporter) crossZoneUsage() *report.ZoneUsage {
 		return nil
 	}
 	return &report.ZoneUsage{
-		ZoneReading: r.Parts.Zones.Read(), Prices: r.Broker.Store.Prices, Bucket: r.Broker.Bucket,
-		PutsFail: !r.Parts.Bundles.Writable(), GetsFail: !r.Parts.Bundles.Readable(),
+		ZoneReading: r.Parts.Zones.Read(),
+		Prices:      r.Broker.Store.Prices,
+		Bucket:      r.Broker.Bucket,
+		PutsFail:    !r.Parts.Bundles.Writable(),
+		GetsFail:    !r.Parts.Bundles.Readable(),
 	}
 }
 

@@ -20,7 +20,10 @@ import (
 func TestTrafficBetweenZonesShowsOnlyWhatTheCallerMaySee(t *testing.T) {
 	img := pausedImage(t, "pay-roll", "shop")
 	img, _, err := img.Apply(image.Position{Index: img.Index() + 1, Term: 1}, command.Command{
-		Level: img.Level(), ControllerEpoch: 1, Sequence: img.Meta().Sequence + 1, Records: []command.Record{command.BrokerRegistered{ID: 1, Rack: "a"}},
+		Level:           img.Level(),
+		ControllerEpoch: 1,
+		Sequence:        img.Meta().Sequence + 1,
+		Records:         []command.Record{command.BrokerRegistered{ID: 1, Rack: "a"}},
 	})
 	require.NoError(t, err)
 	usage := &report.ZoneUsage{PutsFail: true}

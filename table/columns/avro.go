@@ -31,15 +31,36 @@ func avroShape(schema *avro.Schema) *Shape {
 }
 
 var avroKinds = map[string]kind{
-	"boolean": kindBool, "int": kindInt, "long": kindLong, "float": kindFloat, "double": kindDouble,
-	"string": kindString, "enum": kindString, "null": kindString, "bytes": kindBinary, "fixed": kindBinary,
-	"record": kindStruct, "error": kindStruct, "array": kindList, "map": kindMap, "union": kindUnion,
+	"boolean": kindBool,
+	"int":     kindInt,
+	"long":    kindLong,
+	"float":   kindFloat,
+	"double":  kindDouble,
+	"string":  kindString,
+	"enum":    kindString,
+	"null":    kindString,
+	"bytes":   kindBinary,
+	"fixed":   kindBinary,
+	"record":  kindStruct,
+	"error":   kindStruct,
+	"array":   kindList,
+	"map":     kindMap,
+	"union":   kindUnion,
 }
 
 var avroLogicalKinds = map[string]kind{
-	"date": kindDate, "time-millis": kindTime, "time-micros": kindTime, "uuid": kindString, "decimal": kindDecimal, "big-decimal": kindString,
-	"timestamp-millis": kindTimestampTz, "timestamp-micros": kindTimestampTz, "timestamp-nanos": kindTimestampTz,
-	"local-timestamp-millis": kindTimestamp, "local-timestamp-micros": kindTimestamp, "local-timestamp-nanos": kindTimestamp,
+	"date":                   kindDate,
+	"time-millis":            kindTime,
+	"time-micros":            kindTime,
+	"uuid":                   kindString,
+	"decimal":                kindDecimal,
+	"big-decimal":            kindString,
+	"timestamp-millis":       kindTimestampTz,
+	"timestamp-micros":       kindTimestampTz,
+	"timestamp-nanos":        kindTimestampTz,
+	"local-timestamp-millis": kindTimestamp,
+	"local-timestamp-micros": kindTimestamp,
+	"local-timestamp-nanos":  kindTimestamp,
 }
 
 // avroTypeBuilder converts Avro types to nodes, and remembers named types by their full names.

@@ -84,8 +84,12 @@ func TestWhereAValueGoesAfterAChange(t *testing.T) {
 func TestRowsNameTheirType(t *testing.T) {
 	const messages = `package p; message A { int32 x = 1; } message B { int32 x = 1; }`
 	for want, w := range map[string]written{
-		`"p.A"`: protobuf(messages, "!\x00"), `"p.B"`: protobuf(messages, "!\x02\x02"), `"n.R"`: avroField(`"int"`, `1`),
-		`"Paid"`: avroRoot(`[`+cents("Back")+`,`+cents("Paid")+`]`, `{"Paid": {"cents": 5}}`), `"T"`: jsonRoot(`{"title": "T"}`, `1`), `null`: jsonRoot(`{}`, `1`),
+		`"p.A"`:  protobuf(messages, "!\x00"),
+		`"p.B"`:  protobuf(messages, "!\x02\x02"),
+		`"n.R"`:  avroField(`"int"`, `1`),
+		`"Paid"`: avroRoot(`[`+cents("Back")+`,`+cents("Paid")+`]`, `{"Paid": {"cents": 5}}`),
+		`"T"`:    jsonRoot(`{"title": "T"}`, `1`),
+		`null`:   jsonRoot(`{}`, `1`),
 	} {
 		_, row := lastRow(t, w)
 		require.Equal(t, want, string(row["_message_type"]))

@@ -206,8 +206,16 @@ func TestMillis(t *testing.T) {
 
 func TestWholeNumbers(t *testing.T) {
 	for number, want := range map[string]bool{
-		"3.0": true, "-0.0": true, "1.5E1": true, "100e-2": true, "0e-9": true,
-		"0.5": false, "10e-2": false, "1e-400": false, "4503599627370496.5": false, "1.0000000000000000001": false,
+		"3.0":                   true,
+		"-0.0":                  true,
+		"1.5E1":                 true,
+		"100e-2":                true,
+		"0e-9":                  true,
+		"0.5":                   false,
+		"10e-2":                 false,
+		"1e-400":                false,
+		"4503599627370496.5":    false,
+		"1.0000000000000000001": false,
 	} {
 		require.Equal(t, want, isWholeJSONNumber([]byte(number)), number)
 	}

@@ -23,22 +23,26 @@ import (
 func jsonShape(schema *jsonschema.Schema, compactText string) *Shape {
 	j := &jsonTypeBuilder{jsonPropertyPositions(compactText), map[*jsonschema.Schema]*node{}, shapeBudget()}
 	root := j.node(schema)
-	shape := &Shape{Name: schema.Title, root: root, decode: func(d *decoding, payload []byte) (value, error) {
-		v, err := d.jsonDocument(root, payload)
-		if err == nil && len(bytes.TrimLeft(payload[d.json.InputOffset():], " \t\r\n")) > 0 {
-			err = errors.New("more follows the JSON value")
-		}
-		if errors.Is(err, io.EOF) {
-			err = errors.New("the value is empty")
-		}
-		if err == nil && !v.set && root.kind == kindStruct {
-			d.partial = true // mark the row as incomplete, or its all-null columns would look like an empty object
-			if schema.Types != nil && !slices.Contains(schema.Types.ToStrings(), "null") {
-				err = errors.New("the schema has the type object, but the value is null")
+	shape := &Shape{
+		Name: schema.Title,
+		root: root,
+		decode: func(d *decoding, payload []byte) (value, error) {
+			v, err := d.jsonDocument(root, payload)
+			if err == nil && len(bytes.TrimLeft(payload[d.json.InputOffset():], " \t\r\n")) > 0 {
+				err = errors.New("more follows the JSON value")
 			}
-		}
-		return v, err
-	}}
+			if errors.Is(err, io.EOF) {
+				err = errors.New("the value is empty")
+			}
+			if err == nil && !v.set && root.kind == kindStruct {
+				d.partial = true // mark the row as incomplete, or its all-null columns would look like an empty object
+				if schema.Types != nil && !slices.Contains(schema.Types.ToStrings(), "null") {
+					err = errors.New("the schema has the type object, but the value is null")
+				}
+			}
+			return v, err
+		},
+	}
 	return shape.rejectIfOverBudget(&j.budget)
 }
 

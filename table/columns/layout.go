@@ -156,11 +156,17 @@ func (l *Layout) BuiltinColumn(name string) iceberg.NestedField {
 }
 
 var icebergPrimitives = map[kind]iceberg.Type{
-	kindBool: iceberg.PrimitiveTypes.Bool, kindInt: iceberg.PrimitiveTypes.Int32, kindLong: iceberg.PrimitiveTypes.Int64,
-	kindFloat: iceberg.PrimitiveTypes.Float32, kindDouble: iceberg.PrimitiveTypes.Float64,
-	kindDate: iceberg.PrimitiveTypes.Date, kindTime: iceberg.PrimitiveTypes.Time,
-	kindTimestamp: iceberg.PrimitiveTypes.Timestamp, kindTimestampTz: iceberg.PrimitiveTypes.TimestampTz,
-	kindString: iceberg.PrimitiveTypes.String, kindBinary: iceberg.PrimitiveTypes.Binary,
+	kindBool:        iceberg.PrimitiveTypes.Bool,
+	kindInt:         iceberg.PrimitiveTypes.Int32,
+	kindLong:        iceberg.PrimitiveTypes.Int64,
+	kindFloat:       iceberg.PrimitiveTypes.Float32,
+	kindDouble:      iceberg.PrimitiveTypes.Float64,
+	kindDate:        iceberg.PrimitiveTypes.Date,
+	kindTime:        iceberg.PrimitiveTypes.Time,
+	kindTimestamp:   iceberg.PrimitiveTypes.Timestamp,
+	kindTimestampTz: iceberg.PrimitiveTypes.TimestampTz,
+	kindString:      iceberg.PrimitiveTypes.String,
+	kindBinary:      iceberg.PrimitiveTypes.Binary,
 }
 
 func kindOf(column iceberg.Type) kind {

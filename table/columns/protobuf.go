@@ -20,22 +20,37 @@ const protoDepthMax = 100
 // shape returns the shape of a Protobuf message.
 func (names protoTypesByName) shape(message protoreflect.MessageDescriptor) *Shape {
 	root := names.message(message)
-	return &Shape{Name: string(message.FullName()), root: root, messages: names, decode: func(d *decoding, payload []byte) (value, error) {
-		m := dynamicpb.NewMessage(message)
-		if err := (proto.UnmarshalOptions{RecursionLimit: protoDepthMax}).Unmarshal(payload, m); err != nil {
-			return value{}, err
-		}
-		return d.protoMessage(root, m)
-	}}
+	return &Shape{
+		Name:     string(message.FullName()),
+		root:     root,
+		messages: names,
+		decode: func(d *decoding, payload []byte) (value, error) {
+			m := dynamicpb.NewMessage(message)
+			if err := (proto.UnmarshalOptions{RecursionLimit: protoDepthMax}).Unmarshal(payload, m); err != nil {
+				return value{}, err
+			}
+			return d.protoMessage(root, m)
+		},
+	}
 }
 
 var protoKinds = map[protoreflect.Kind]kind{
-	protoreflect.BoolKind: kindBool, protoreflect.FloatKind: kindFloat, protoreflect.DoubleKind: kindDouble,
-	protoreflect.Int32Kind: kindInt, protoreflect.Sint32Kind: kindInt, protoreflect.Sfixed32Kind: kindInt,
-	protoreflect.Int64Kind: kindLong, protoreflect.Sint64Kind: kindLong, protoreflect.Sfixed64Kind: kindLong,
-	protoreflect.Uint32Kind: kindLong, protoreflect.Fixed32Kind: kindLong,
-	protoreflect.Uint64Kind: kindDecimal, protoreflect.Fixed64Kind: kindDecimal,
-	protoreflect.StringKind: kindString, protoreflect.EnumKind: kindString, protoreflect.BytesKind: kindBinary,
+	protoreflect.BoolKind:     kindBool,
+	protoreflect.FloatKind:    kindFloat,
+	protoreflect.DoubleKind:   kindDouble,
+	protoreflect.Int32Kind:    kindInt,
+	protoreflect.Sint32Kind:   kindInt,
+	protoreflect.Sfixed32Kind: kindInt,
+	protoreflect.Int64Kind:    kindLong,
+	protoreflect.Sint64Kind:   kindLong,
+	protoreflect.Sfixed64Kind: kindLong,
+	protoreflect.Uint32Kind:   kindLong,
+	protoreflect.Fixed32Kind:  kindLong,
+	protoreflect.Uint64Kind:   kindDecimal,
+	protoreflect.Fixed64Kind:  kindDecimal,
+	protoreflect.StringKind:   kindString,
+	protoreflect.EnumKind:     kindString,
+	protoreflect.BytesKind:    kindBinary,
 }
 
 type protoTypesByName map[protoreflect.FullName]*node

@@ -153,7 +153,10 @@ func TestPositions(t *testing.T) {
 	t.Parallel()
 	tier := t.TempDir()
 	s := newSite(t, map[string]string{
-		"remote.store.url": "file://" + tier, "log.initial.task.delay.ms": "100", "log.retention.check.interval.ms": "100", "remote.log.manager.task.interval.ms": "100",
+		"remote.store.url":                    "file://" + tier,
+		"log.initial.task.delay.ms":           "100",
+		"log.retention.check.interval.ms":     "100",
+		"remote.log.manager.task.interval.ms": "100",
 	})
 	s.cli("", "topic", "create", "events", "--config", "segment.bytes=1048576", "--config", "local.retention.bytes=1")
 	plain := s.client(kgo.ProducerBatchCompression(kgo.NoCompression()))

@@ -102,8 +102,12 @@ func TestRefusals(t *testing.T) {
 func TestThePresetGivesTheRights(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, map[string]string{
-		"listeners": "SASL_PLAINTEXT://127.0.0.1:0", "inter.broker.listener.name": "SASL_PLAINTEXT", "sasl.enabled.mechanisms": "PLAIN", "super.users": "User:admin",
-		"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "schema.registry.listeners": "http://" + kit.FreeAddr(t),
+		"listeners":                  "SASL_PLAINTEXT://127.0.0.1:0",
+		"inter.broker.listener.name": "SASL_PLAINTEXT",
+		"sasl.enabled.mechanisms":    "PLAIN",
+		"super.users":                "User:admin",
+		"authorizer.class.name":      "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+		"schema.registry.listeners":  "http://" + kit.FreeAddr(t),
 		"listener.name.sasl_plaintext.plain.sasl.jaas.config": `org.apache.kafka.common.security.plain.PlainLoginModule required user_admin="a" user_lake="l";`,
 	})
 	login := func(name string) string {

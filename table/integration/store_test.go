@@ -200,8 +200,13 @@ func (s *site) copyInProcess(w *warehouse.Warehouse, topic string) error {
 	flags := new(client.Flags)
 	cmd := &cobra.Command{RunE: func(cmd *cobra.Command, _ []string) error {
 		return copier.New(copier.Config{
-			Flags: flags, Warehouse: w, Interval: time.Hour, ExitAtEnd: true, Tables: 1,
-			Logger: slog.New(slog.DiscardHandler), Metrics: &copier.Metrics{Registerer: prometheus.NewRegistry()},
+			Flags:     flags,
+			Warehouse: w,
+			Interval:  time.Hour,
+			ExitAtEnd: true,
+			Tables:    1,
+			Logger:    slog.New(slog.DiscardHandler),
+			Metrics:   &copier.Metrics{Registerer: prometheus.NewRegistry()},
 		}, topic).Run(cmd.Context())
 	}}
 	flags.AddTo(cmd)

@@ -313,7 +313,10 @@ func (r *Reader) decodeChunk(u *kmsg.FetchResponseTopicPartition) *Chunk {
 	batches, u.RecordBatches = limitBatchesToChunk(u.RecordBatches)
 	var unpacker limitedDecompressor
 	read, next := decodeRecords(kgo.ProcessFetchPartitionOpts{
-		Offset: offset, IsolationLevel: kgo.ReadCommitted(), Topic: r.topic.Name, Partition: i,
+		Offset:         offset,
+		IsolationLevel: kgo.ReadCommitted(),
+		Topic:          r.topic.Name,
+		Partition:      i,
 	}, u, &unpacker)
 	if read.Err != nil && !errors.Is(read.Err, errChunkFull) {
 		// The library may have skipped a damaged batch, so the partition's whole response is discarded.

@@ -27,10 +27,15 @@ func (t *Table) Expire(ctx context.Context, now time.Time) error {
 	var requirements []table.Requirement
 	var refs []rules.Ref
 	for name, stored := range t.meta.Refs() {
-		ref := rules.Ref{Name: name, Tag: stored.SnapshotRefType == table.TagRef, Head: stored.SnapshotID, Keep: rules.Keep{
-			Snapshots: cmp.Or(int64(orZero(stored.MinSnapshotsToKeep)), keep.Snapshots),
-			AgeMs:     cmp.Or(orZero(stored.MaxSnapshotAgeMs), keep.AgeMs), RefAgeMs: cmp.Or(orZero(stored.MaxRefAgeMs), keep.RefAgeMs),
-		}}
+		ref := rules.Ref{
+			Name: name,
+			Tag:  stored.SnapshotRefType == table.TagRef,
+			Head: stored.SnapshotID,
+			Keep: rules.Keep{
+				Snapshots: cmp.Or(int64(orZero(stored.MinSnapshotsToKeep)), keep.Snapshots),
+				AgeMs:     cmp.Or(orZero(stored.MaxSnapshotAgeMs), keep.AgeMs), RefAgeMs: cmp.Or(orZero(stored.MaxRefAgeMs), keep.RefAgeMs),
+			},
+		}
 		refs = append(refs, ref)
 		if name != table.MainBranch {
 			requirements = append(requirements, table.AssertRefSnapshotID(name, &ref.Head))

@@ -23,9 +23,15 @@ func TestURLsOfOtherEnginesNameTheSameKeys(t *testing.T) {
 	bucket := fileStore{located{where: objstore.Location{Scheme: objstore.SchemeS3, Bucket: "b"}}}
 	directory := fileStore{located{where: objstore.Location{Scheme: objstore.SchemeFile, Bucket: "/b"}}}
 	for prefix, inside := range map[string][2]bool{
-		"s3://b": {true, false}, "s3a://b": {true, false}, "s3n://b": {true, false},
-		"file:///b": {false, true}, "file:/b": {false, true}, "/b": {false, true},
-		"s3://b2": {}, "/b2": {}, "gs://b": {},
+		"s3://b":    {true, false},
+		"s3a://b":   {true, false},
+		"s3n://b":   {true, false},
+		"file:///b": {false, true},
+		"file:/b":   {false, true},
+		"/b":        {false, true},
+		"s3://b2":   {},
+		"/b2":       {},
+		"gs://b":    {},
 	} {
 		for i, f := range []fileStore{bucket, directory} {
 			key, err := f.key(prefix + "/t/a%20:b")

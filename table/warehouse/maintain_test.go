@@ -38,7 +38,10 @@ func TestAMergeKeepsEveryRowAndThePosition(t *testing.T) {
 	s := w.summary()
 	require.Equal(t, []int64{1, 5, 0, 1}, []int64{s.Files, s.Rows, s.Bad, w.offset()})
 	require.Subset(t, summaryOf(w.meta.CurrentSnapshot()), iceberg.Properties{
-		"total-records": "5", "total-data-files": "1", "deleted-data-files": "5", "total-files-size": fmt.Sprint(s.Bytes),
+		"total-records":      "5",
+		"total-data-files":   "1",
+		"deleted-data-files": "5",
+		"total-files-size":   fmt.Sprint(s.Bytes),
 	})
 	has := func(r *kgo.Record) bool {
 		found, err := w.HasRecord(t.Context(), r)

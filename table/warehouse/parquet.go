@@ -80,9 +80,16 @@ func (t *Table) Upload(ctx context.Context, f *DataFile) (iceberg.DataFile, erro
 		return nil, &rules.StopError{Err: err}
 	}
 	described, err := table.DataFileFromMetadata(table.DataFileArgs{
-		Schema: f.schema, Spec: t.spec, Format: iceberg.ParquetFile, Metadata: f.footer, FilePath: f.url, FileSize: f.out.Size(),
-		Content: iceberg.EntryContentData, PartitionValues: map[int]any{t.spec.Field(0).FieldID: iceberg.Date(f.Day)},
-		Properties: t.meta.Properties(), FormatVersion: 2,
+		Schema:          f.schema,
+		Spec:            t.spec,
+		Format:          iceberg.ParquetFile,
+		Metadata:        f.footer,
+		FilePath:        f.url,
+		FileSize:        f.out.Size(),
+		Content:         iceberg.EntryContentData,
+		PartitionValues: map[int]any{t.spec.Field(0).FieldID: iceberg.Date(f.Day)},
+		Properties:      t.meta.Properties(),
+		FormatVersion:   2,
 	})
 	if err == nil {
 		described, err = t.withCorrectedStats(described, f.nans, nil)

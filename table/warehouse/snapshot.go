@@ -122,10 +122,12 @@ func (t *Table) namePrefix() string { return t.meta.TableUUID().String()[:8] + "
 // nothing, because the commit may have taken effect.
 func (t *Table) commitSnapshot(ctx context.Context, c snapshotChange) error {
 	snapshot := &table.Snapshot{
-		SnapshotID: 1 + rand.Int64N(math.MaxInt64), SequenceNumber: t.meta.LastSequenceNumber() + 1, SchemaID: new(t.Schema().ID),
-		TimestampMs:  max(time.Now().UnixMilli(), t.meta.LastUpdatedMillis()),
-		ManifestList: t.Location() + "/metadata/" + t.uniqueFileName("-list.avro"),
-		Summary:      c.summary(t.meta.CurrentSnapshot()),
+		SnapshotID:     1 + rand.Int64N(math.MaxInt64),
+		SequenceNumber: t.meta.LastSequenceNumber() + 1,
+		SchemaID:       new(t.Schema().ID),
+		TimestampMs:    max(time.Now().UnixMilli(), t.meta.LastUpdatedMillis()),
+		ManifestList:   t.Location() + "/metadata/" + t.uniqueFileName("-list.avro"),
+		Summary:        c.summary(t.meta.CurrentSnapshot()),
 	}
 	var ref table.SnapshotRef
 	if parent := t.meta.CurrentSnapshot(); parent != nil {

@@ -117,10 +117,16 @@ func (t *Table) Create(ctx context.Context, start rules.Position) error {
 	schema := columns.InitialSchema()
 	timestamp, _ := schema.FindFieldByName(columns.Timestamp)
 	spec := iceberg.NewPartitionSpec(iceberg.PartitionField{
-		SourceIDs: []int{timestamp.ID}, FieldID: iceberg.PartitionDataIDStart, Name: columns.Day, Transform: iceberg.DayTransform{},
+		SourceIDs: []int{timestamp.ID},
+		FieldID:   iceberg.PartitionDataIDStart,
+		Name:      columns.Day,
+		Transform: iceberg.DayTransform{},
 	})
 	properties := iceberg.Properties{
-		table.PropertyFormatVersion: "2", table.ParquetCompressionKey: "zstd", positionKey: start.String(), topicNameProperty: t.topic,
+		table.PropertyFormatVersion:          "2",
+		table.ParquetCompressionKey:          "zstd",
+		positionKey:                          start.String(),
+		topicNameProperty:                    t.topic,
 		table.MetadataPreviousVersionsMaxKey: strconv.Itoa(rules.MetadataVersionsKept - 1),
 		table.WriteTargetFileSizeBytesKey:    strconv.Itoa(rules.TargetFileBytes),
 	}

@@ -44,8 +44,14 @@ type storeHealth struct {
 
 func newStoreHealth(cfg Config, onRecovered func()) *storeHealth {
 	h := &storeHealth{
-		ownership: cfg.Ownership, store: cfg.Store, probeInterval: cfg.ProbeInterval, logger: cfg.Logger,
-		recovered: onRecovered, readFailures: cfg.ReadFailures, probeNow: make(chan struct{}, 1), usable: make(chan struct{}, 1),
+		ownership:     cfg.Ownership,
+		store:         cfg.Store,
+		probeInterval: cfg.ProbeInterval,
+		logger:        cfg.Logger,
+		recovered:     onRecovered,
+		readFailures:  cfg.ReadFailures,
+		probeNow:      make(chan struct{}, 1),
+		usable:        make(chan struct{}, 1),
 	}
 	if guard, ok := cfg.Store.(*objstore.Guard); ok {
 		h.guard, h.logged.Checksum = guard, guard.Traits().Checksum

@@ -116,9 +116,15 @@ func (p *uploadPipeline) canStartParallelUpload(bytes int64) bool {
 func (p *uploadPipeline) startUpload(ctx context.Context, layout manifest.Layout, segment locallog.SegmentInfo) {
 	p.bytes += segment.Bytes
 	f := &uploadAttempt{
-		in: p.reuseOrCreateIntent(ctx, layout, p.nextOffset(), segment.Next), segment: segment, imported: p.importing,
-		deadline: p.t.timeout.Scale(p.a.cfg.UploadDeadline), began: time.Now(), bytesInFlight: p.bytes,
-		admitted: make(chan struct{}), done: make(chan struct{}), published: make(chan struct{}),
+		in:            p.reuseOrCreateIntent(ctx, layout, p.nextOffset(), segment.Next),
+		segment:       segment,
+		imported:      p.importing,
+		deadline:      p.t.timeout.Scale(p.a.cfg.UploadDeadline),
+		began:         time.Now(),
+		bytesInFlight: p.bytes,
+		admitted:      make(chan struct{}),
+		done:          make(chan struct{}),
+		published:     make(chan struct{}),
 	}
 	if n := len(p.attempts); n > 0 {
 		f.admitAfter = p.attempts[n-1].admitted
@@ -136,9 +142,17 @@ func (p *uploadPipeline) startUpload(ctx context.Context, layout manifest.Layout
 // reuseOrCreateIntent returns the uploadIntent for [base, end), reusing that of an earlier attempt if possible. Other
 // leftover intents that start before end are abandoned.
 func (p *uploadPipeline) reuseOrCreateIntent(ctx context.Context, layout manifest.Layout, base, end cluster.Offset) *uploadIntent {
-	in := &uploadIntent{epoch: p.epoch, created: p.a.cfg.Now(), span: request.SegmentSpan{
-		ID: cluster.NewSegmentID(), Base: base, End: end, LeaderEpoch: p.epoch, Location: layout.Location,
-	}}
+	in := &uploadIntent{
+		epoch:   p.epoch,
+		created: p.a.cfg.Now(),
+		span: request.SegmentSpan{
+			ID:          cluster.NewSegmentID(),
+			Base:        base,
+			End:         end,
+			LeaderEpoch: p.epoch,
+			Location:    layout.Location,
+		},
+	}
 	if len(p.attempts) > 0 && p.a.cfg.AllowsOverlap() {
 		in.span.ID = manifest.MarkOverlappingUpload(in.span.ID)
 	}

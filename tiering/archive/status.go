@@ -62,8 +62,11 @@ func (a *Archiver) Status() []PartitionStatus {
 			continue
 		}
 		p := PartitionStatus{
-			Partition: st.Partition, Topic: st.Topic, PendingSegments: st.PendingSegments,
-			PendingBytes: st.PendingBytes, OldestPending: st.OldestPending,
+			Partition:       st.Partition,
+			Topic:           st.Topic,
+			PendingSegments: st.PendingSegments,
+			PendingBytes:    st.PendingBytes,
+			OldestPending:   st.OldestPending,
 		}
 		a.mu.Lock()
 		if t := a.tasks[st.Partition]; t != nil {

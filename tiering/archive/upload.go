@@ -282,7 +282,12 @@ func (a *Archiver) registerUploadInCatalog(ctx context.Context, tp cluster.Topic
 	in, giveUp := f.in, time.Now().Add(f.deadline)
 	lasts := upload.PendingUploadTTL(f.deadline)
 	err := a.submit(ctx, request.StartSegment{
-		Partition: tp, LeaderEpoch: in.epoch, Span: in.span, Deadline: a.cfg.Now().Add(lasts), Lasts: lasts, Ahead: f.ahead,
+		Partition:   tp,
+		LeaderEpoch: in.epoch,
+		Span:        in.span,
+		Deadline:    a.cfg.Now().Add(lasts),
+		Lasts:       lasts,
+		Ahead:       f.ahead,
 	})
 	if err != nil {
 		return fmt.Errorf("announce the upload of offsets %d to %d: %w", in.span.Base, in.span.End-1, err)
@@ -317,11 +322,22 @@ func (a *Archiver) buildObject(ctx context.Context, r Replica, view *locallog.Se
 	}
 	tp := r.TopicPartition()
 	source := segmentobject.Source{
-		TopicName: r.Topic(), Topic: tp.Topic, Partition: tp.Partition, Segment: in.span.ID,
-		Base: in.span.Base, End: in.span.End, LeaderEpoch: in.epoch,
-		Batches: file, Position: position, Bytes: view.Bytes - position,
-		Aborted: aborted, ProducerSnapshot: view.ProducerSnapshot, Epochs: view.Epochs,
-		Created: in.created, KeyScratch: options.KeyScratch, Imported: options.Imported,
+		TopicName:        r.Topic(),
+		Topic:            tp.Topic,
+		Partition:        tp.Partition,
+		Segment:          in.span.ID,
+		Base:             in.span.Base,
+		End:              in.span.End,
+		LeaderEpoch:      in.epoch,
+		Batches:          file,
+		Position:         position,
+		Bytes:            view.Bytes - position,
+		Aborted:          aborted,
+		ProducerSnapshot: view.ProducerSnapshot,
+		Epochs:           view.Epochs,
+		Created:          in.created,
+		KeyScratch:       options.KeyScratch,
+		Imported:         options.Imported,
 		// If offsets just before or after the segment were lost, the object covers them too, so the catalog has no gap (I4).
 		Sparse: in.span.Base < view.Base || view.EndsEarly,
 	}

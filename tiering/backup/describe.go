@@ -14,9 +14,15 @@ import (
 // CreatedMs stays 0, so equal images give equal bytes.
 func SnapshotOf(img *image.Image, b config.Broker) *Snapshot {
 	s := &Snapshot{
-		ClusterID: img.ClusterID(), Features: img.Features(), NextProducerID: img.NextProducerID(),
-		BrokerConfigs: maps.Clone(img.BrokerConfig(cluster.NoBroker)), GroupConfigs: map[string]map[string]string{},
-		TopicDefaults: map[string]string{}, Deleted: map[TopicID]image.DeletedTopic{}, PartlyRecovered: img.IsPartlyRecovered(), Settled: img.RecoveryExclusions(),
+		ClusterID:       img.ClusterID(),
+		Features:        img.Features(),
+		NextProducerID:  img.NextProducerID(),
+		BrokerConfigs:   maps.Clone(img.BrokerConfig(cluster.NoBroker)),
+		GroupConfigs:    map[string]map[string]string{},
+		TopicDefaults:   map[string]string{},
+		Deleted:         map[TopicID]image.DeletedTopic{},
+		PartlyRecovered: img.IsPartlyRecovered(),
+		Settled:         img.RecoveryExclusions(),
 	}
 	maps.DeleteFunc(s.BrokerConfigs, func(name, _ string) bool {
 		key, known := config.BrokerKey(name)
@@ -27,7 +33,9 @@ func SnapshotOf(img *image.Image, b config.Broker) *Snapshot {
 	}
 	inherited := map[string]string{}
 	for _, v := range config.DescribeTopic(config.Layers{
-		Broker: img.BrokerConfig(cluster.BrokerID(b.NodeID)), Cluster: img.BrokerConfig(cluster.NoBroker), Static: img.WithRegisteredTopicDefaults(b.Static),
+		Broker:  img.BrokerConfig(cluster.BrokerID(b.NodeID)),
+		Cluster: img.BrokerConfig(cluster.NoBroker),
+		Static:  img.WithRegisteredTopicDefaults(b.Static),
 	}) {
 		if v.Source != config.SourceDefault {
 			s.TopicDefaults[v.Key.Synonyms[0]] = v.Value
@@ -55,9 +63,14 @@ func SnapshotOf(img *image.Image, b config.Broker) *Snapshot {
 
 func topicOf(t *image.Topic, inherited map[string]string) Topic {
 	saved := Topic{
-		ID: TopicID(t.ID), Name: t.Name, Partitions: int32(len(t.Partitions)), Replication: t.Replication(), Configs: t.Configs,
-		TieredByDefault: t.TieredByDefault, Inherited: maps.Clone(inherited),
-		CreatedMs: t.CreatedMs,
+		ID:              TopicID(t.ID),
+		Name:            t.Name,
+		Partitions:      int32(len(t.Partitions)),
+		Replication:     t.Replication(),
+		Configs:         t.Configs,
+		TieredByDefault: t.TieredByDefault,
+		Inherited:       maps.Clone(inherited),
+		CreatedMs:       t.CreatedMs,
 	}
 	for key := range t.Configs {
 		delete(saved.Inherited, key)

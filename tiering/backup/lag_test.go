@@ -25,9 +25,14 @@ func TestRecordsLeaveWithinTheLagAcrossLeaders(t *testing.T) {
 
 func TestExposureCountsOnlyDecidedRecords(t *testing.T) {
 	created := time.Unix(1e9, 0)
-	s := &partition.Status{RemoteEndOffset: 4, LastStableOffset: 12, LogEndOffset: 20, Segments: []locallog.SegmentInfo{
-		{Base: 0, Next: 10, Created: time.Unix(1, 0)}, {Base: 10, Next: 20, Created: created.Add(time.Hour)},
-	}}
+	s := &partition.Status{
+		RemoteEndOffset:  4,
+		LastStableOffset: 12,
+		LogEndOffset:     20,
+		Segments: []locallog.SegmentInfo{
+			{Base: 0, Next: 10, Created: time.Unix(1, 0)}, {Base: 10, Next: 20, Created: created.Add(time.Hour)},
+		},
+	}
 	require.Equal(t, UnsavedRecords{8, created}, unsavedRecordsOf(s, created))
 	s.LogStartOffset = 10
 	require.Equal(t, UnsavedRecords{2, created.Add(time.Hour)}, unsavedRecordsOf(s, created))
@@ -41,7 +46,10 @@ func TestOtherSettingsWinOverTheLag(t *testing.T) {
 	}
 	require.Empty(t, why("remote.copy.lag.bytes", "100"), "remote.copy.lag.ms=0 uploads at once")
 	for key, value := range map[string]string{
-		"remote.storage.enable": "false", "remote.log.copy.disable": "true", "remote.copy.lag.ms": "5", "remote.copy.max.lag.ms": "-1",
+		"remote.storage.enable":   "false",
+		"remote.log.copy.disable": "true",
+		"remote.copy.lag.ms":      "5",
+		"remote.copy.max.lag.ms":  "-1",
 	} {
 		require.Contains(t, why(key, value), key)
 	}

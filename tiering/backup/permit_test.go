@@ -37,7 +37,10 @@ func (p permits) Ahead() error                       { return p.ahead }
 
 func (p permits) keeper(img *image.Image, url string) *Writer {
 	return NewWriter(Config{
-		Gate: p, Guard: p, Image: func() *image.Image { return img }, Broker: config.Broker{Static: map[string]string{"remote.store.url": url}},
+		Gate:   p,
+		Guard:  p,
+		Image:  func() *image.Image { return img },
+		Broker: config.Broker{Static: map[string]string{"remote.store.url": url}},
 	})
 }
 

@@ -99,8 +99,14 @@ type QueueRun struct {
 
 func shareQueueFromStored(q group.StoredQueue) Queue {
 	saved := Queue{
-		Group: q.Group, Topic: TopicID(q.Topic), Partition: q.Partition, Start: q.Start,
-		Retries: q.Retries, DeadLetters: q.DeadLetters, Expired: q.Expired, Dropped: q.Dropped,
+		Group:       q.Group,
+		Topic:       TopicID(q.Topic),
+		Partition:   q.Partition,
+		Start:       q.Start,
+		Retries:     q.Retries,
+		DeadLetters: q.DeadLetters,
+		Expired:     q.Expired,
+		Dropped:     q.Dropped,
 	}
 	for _, r := range q.Runs {
 		saved.Runs = append(saved.Runs, QueueRun(r))

@@ -66,10 +66,14 @@ type seriesContent struct {
 func contentOf[T Snapshot | Offsets](c *T, createdMs *int64, empty bool) seriesContent {
 	*createdMs = 0
 	text, _ := json.Marshal(c) // both types always encode
-	return seriesContent{sum: sha256.Sum256(text), empty: empty, encode: func(now time.Time) ([]byte, error) {
-		*createdMs = now.UnixMilli()
-		return Encode(c)
-	}}
+	return seriesContent{
+		sum:   sha256.Sum256(text),
+		empty: empty,
+		encode: func(now time.Time) ([]byte, error) {
+			*createdMs = now.UnixMilli()
+			return Encode(c)
+		},
+	}
 }
 
 // writerPosition identifies the state that a backup object is made from. term changes whenever another broker may have written
@@ -363,7 +367,9 @@ func (w *Writer) writeIfChanged(ctx context.Context, layout manifest.Layout, id 
 		w.cfg.Logger.Warn("the store has later metadata or group offsets than this cluster, as after a restore; that object is kept", "key", last.Key(layout))
 	}
 	_, err = w.cfg.Store.Put(ctx, name.Key(layout), objstore.NewBytesBody(data), objstore.PutOptions{
-		IfAbsent: true, CRC32C: objstore.CRC32C(data), HasCRC: true,
+		IfAbsent: true,
+		CRC32C:   objstore.CRC32C(data),
+		HasCRC:   true,
 	})
 	if err != nil {
 		return err

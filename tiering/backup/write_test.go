@@ -30,7 +30,9 @@ func TestChangesOfProtectedTopicsAreSavedAtOnce(t *testing.T) {
 	create := func(name string, configs map[string]string) bool {
 		id, one := cluster.TopicID{name[0]}, []cluster.BrokerID{1}
 		return schedules(command.TopicCreated{ID: id, Name: name, Partitions: 1, Configs: configs}, command.PartitionsAdded{
-			Topic: id, Total: 1, Partitions: []command.NewPartition{{Leader: 1, Replicas: one, ISR: one, Dirs: make([]cluster.DirectoryID, 1)}},
+			Topic:      id,
+			Total:      1,
+			Partitions: []command.NewPartition{{Leader: 1, Replicas: one, ISR: one, Dirs: make([]cluster.DirectoryID, 1)}},
 		})
 	}
 	alter := func(key, value string) bool {

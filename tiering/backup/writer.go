@@ -120,7 +120,10 @@ func (w *Writer) self() cluster.BrokerID { return cluster.BrokerID(w.cfg.Broker.
 // configLayers returns a topic's configs as this broker sees them.
 func (w *Writer) configLayers(img *image.Image, t *image.Topic) config.Layers {
 	return config.Layers{
-		Topic: t.Configs, Broker: img.BrokerConfig(w.self()), Cluster: img.BrokerConfig(cluster.NoBroker),
-		Static: w.cfg.Broker.Static, TieredByDefault: t.TieredByDefault,
+		Topic:           t.Configs,
+		Broker:          img.BrokerConfig(w.self()),
+		Cluster:         img.BrokerConfig(cluster.NoBroker),
+		Static:          w.cfg.Broker.Static,
+		TieredByDefault: t.TieredByDefault,
 	}
 }

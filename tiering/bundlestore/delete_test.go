@@ -49,8 +49,10 @@ func newSweeping(t *testing.T, store objstore.Store, clusterID string, retention
 	claim.Start()
 	synctest.Wait()
 	stop := b.StartDeleter(DeleterConfig{
-		Claim: claim, Used: func() bool { return !b.unused.Load() }, Responsible: func() bool { return !b.excused.Load() },
-		Recovering: func() bool { return b.recovering.Load() && !b.behind.Load() },
+		Claim:       claim,
+		Used:        func() bool { return !b.unused.Load() },
+		Responsible: func() bool { return !b.excused.Load() },
+		Recovering:  func() bool { return b.recovering.Load() && !b.behind.Load() },
 		Confirm: func(context.Context) error {
 			b.behind.Store(false)
 			if b.overruled.Load() {

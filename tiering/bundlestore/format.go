@@ -34,7 +34,9 @@ func assembleBundle(parts []bundle.Part) *bundle.StoredBundle {
 	}
 	slices.SortStableFunc(order, func(a, b int) int { return slices.Compare(sets[a], sets[b]) })
 	w := &bundle.StoredBundle{
-		Bytes: append(make([]byte, 0, size), header...), Positions: make([]int, len(parts)), Spans: map[cluster.BrokerID]bundle.Span{},
+		Bytes:     append(make([]byte, 0, size), header...),
+		Positions: make([]int, len(parts)),
+		Spans:     map[cluster.BrokerID]bundle.Span{},
 	}
 	for _, i := range order {
 		w.Positions[i] = len(w.Bytes)

@@ -46,9 +46,14 @@ func newBroker(t *testing.T, id cluster.BrokerID, store objstore.Store, change .
 	b := &broker{t: t, faults: faultstore.New(store, 1), reg: prometheus.NewRegistry()}
 	b.permit.Store(new(error))
 	cfg := Config{
-		Store: b.faults, Broker: id, Settings: config.Bucket{Timeout: timeout, BufferBytes: 1 << 20, Retention: 5 * time.Minute},
-		Permit: func() error { return *b.permit.Load() }, Metrics: NewMetrics(b.reg), Logger: slog.New(slog.NewTextHandler(b, nil)), Now: time.Now,
-		Brokers: func() int { return 3 },
+		Store:    b.faults,
+		Broker:   id,
+		Settings: config.Bucket{Timeout: timeout, BufferBytes: 1 << 20, Retention: 5 * time.Minute},
+		Permit:   func() error { return *b.permit.Load() },
+		Metrics:  NewMetrics(b.reg),
+		Logger:   slog.New(slog.NewTextHandler(b, nil)),
+		Now:      time.Now,
+		Brokers:  func() int { return 3 },
 	}
 	for _, f := range change {
 		f(&cfg)

@@ -42,8 +42,12 @@ func TestOnlyWhatPaysIsRewritten(t *testing.T) {
 		indexed := before[0].Object.ObjectBytes + before[1].Object.ObjectBytes + before[2].Object.ObjectBytes
 		stats := w.c.Stats()
 		require.Equal(t, Stats{
-			Rewrites: 1, RecordsRemoved: 21, IndexedBytes: indexed, DownloadedBytes: before[1].Object.ObjectBytes,
-			UploadedBytes: after[1].Object.ObjectBytes, RemovedBytes: before[1].Object.SegmentBytes - after[1].Object.SegmentBytes,
+			Rewrites:        1,
+			RecordsRemoved:  21,
+			IndexedBytes:    indexed,
+			DownloadedBytes: before[1].Object.ObjectBytes,
+			UploadedBytes:   after[1].Object.ObjectBytes,
+			RemovedBytes:    before[1].Object.SegmentBytes - after[1].Object.SegmentBytes,
 		}, stats)
 		require.Equal(t, stats.IndexedBytes+stats.DownloadedBytes+stats.UploadedBytes, paced.Load())
 	})

@@ -40,8 +40,12 @@ func (m merger) extendGroup(g objectGroup, i int) (objectGroup, bool) {
 	n := m.singleObjectGroup(i)
 	seam := m.objects[max(g.first, i)].Base
 	g = objectGroup{
-		first: min(g.first, i), next: max(g.next, i+1), bytes: g.bytes + n.bytes, dead: g.dead + n.dead,
-		oldest: min(g.oldest, n.oldest), newest: max(g.newest, n.newest),
+		first:  min(g.first, i),
+		next:   max(g.next, i+1),
+		bytes:  g.bytes + n.bytes,
+		dead:   g.dead + n.dead,
+		oldest: min(g.oldest, n.oldest),
+		newest: max(g.newest, n.newest),
 	}
 	_, waiting := m.nextTombstonePurgeTime()
 	switch limit := m.settings.SegmentBytes; {

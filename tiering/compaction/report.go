@@ -19,8 +19,14 @@ func (c *Compactor) Stats() Stats {
 	defer c.mu.Unlock()
 	n := &c.counts
 	return Stats{
-		Rewrites: n.rewrites.Load(), Failures: n.failures.Load(), RecordsRemoved: n.records.Load(), IndexedBytes: n.indexed.Load(),
-		DownloadedBytes: n.downloaded.Load(), UploadedBytes: n.uploaded.Load(), RemovedBytes: n.removed.Load(), Running: c.workers.Running(),
+		Rewrites:        n.rewrites.Load(),
+		Failures:        n.failures.Load(),
+		RecordsRemoved:  n.records.Load(),
+		IndexedBytes:    n.indexed.Load(),
+		DownloadedBytes: n.downloaded.Load(),
+		UploadedBytes:   n.uploaded.Load(),
+		RemovedBytes:    n.removed.Load(),
+		Running:         c.workers.Running(),
 	}
 }
 

@@ -45,7 +45,10 @@ type rewrite struct {
 func (t *workerTurn) rewrite(ctx context.Context, j rewriteJob) error {
 	r := &rewrite{workerTurn: t, job: j, inputs: t.s.objects[j.first:j.next], forget: t.index.BeginKeyRemoval()}
 	r.span = request.SegmentSpan{
-		ID: cluster.NewSegmentID(), Base: r.inputs[0].Base, End: r.inputs[len(r.inputs)-1].End, LeaderEpoch: t.task.epoch,
+		ID:          cluster.NewSegmentID(),
+		Base:        r.inputs[0].Base,
+		End:         r.inputs[len(r.inputs)-1].End,
+		LeaderEpoch: t.task.epoch,
 	}
 	t.setActivity(Rewriting, "rewriting offsets %d to %d, because %s", r.span.Base, r.span.End-1, j.reason)
 	if err := r.run(ctx); err != nil {
@@ -125,13 +128,28 @@ func (r *rewrite) filterInputs(ctx context.Context, file disk.File) (segmentobje
 	dead := r.index.DeadCursor(r.span.Base, r.span.End)
 	defer dead.Close()
 	r.filter = recordFilter{
-		base: r.span.Base, logStart: r.s.summary.LogStart, purge: r.s.tombstonePurgeOffset(), dead: dead.Has, forget: r.forget.AddKey,
-		needsMarker: map[cluster.ProducerID]bool{}, aborted: map[cluster.Offset]producerstate.AbortedTxn{}, markers: map[cluster.Offset]bool{},
+		base:        r.span.Base,
+		logStart:    r.s.summary.LogStart,
+		purge:       r.s.tombstonePurgeOffset(),
+		dead:        dead.Has,
+		forget:      r.forget.AddKey,
+		needsMarker: map[cluster.ProducerID]bool{},
+		aborted:     map[cluster.Offset]producerstate.AbortedTxn{},
+		markers:     map[cluster.Offset]bool{},
 	}
 	tp := r.task.tp
 	source := segmentobject.Source{
-		TopicName: r.replica.Topic(), Topic: tp.Topic, Partition: tp.Partition, Segment: r.span.ID, Base: r.span.Base, End: r.span.End,
-		LeaderEpoch: r.task.epoch, Batches: file, Created: r.cfg.Now(), Rewritten: true, FirstEpoch: r.inputs[0].Object.FirstEpoch,
+		TopicName:   r.replica.Topic(),
+		Topic:       tp.Topic,
+		Partition:   tp.Partition,
+		Segment:     r.span.ID,
+		Base:        r.span.Base,
+		End:         r.span.End,
+		LeaderEpoch: r.task.epoch,
+		Batches:     file,
+		Created:     r.cfg.Now(),
+		Rewritten:   true,
+		FirstEpoch:  r.inputs[0].Object.FirstEpoch,
 	}
 	if err := r.loadPrecedingProducers(ctx); err != nil {
 		return source, err
@@ -234,7 +252,12 @@ func (r *rewrite) uploadAndSwap(ctx context.Context, output *segmentobject.Objec
 	defer cancel()
 	lasts := upload.PendingUploadTTL(allowed)
 	err := r.submit(ctx, request.StartSegment{
-		Partition: tp, LeaderEpoch: epoch, Span: r.span, Deadline: r.cfg.Now().Add(lasts), Lasts: lasts, Rewrite: true,
+		Partition:   tp,
+		LeaderEpoch: epoch,
+		Span:        r.span,
+		Deadline:    r.cfg.Now().Add(lasts),
+		Lasts:       lasts,
+		Rewrite:     true,
 	})
 	if err != nil {
 		return fmt.Errorf("announce the output: %w", err)

@@ -171,8 +171,13 @@ func (t *workerTurn) refreshPlanner() error {
 		return err
 	}
 	t.s = planner{
-		now: t.cfg.Now(), settings: t.replica.Settings(), deleteDelay: t.cfg.DeleteDelay, summary: summary,
-		position: t.index.Position().Offset, indexRoom: t.cfg.IndexRoom(), outputRoom: t.maxRewriteOutputBytes(),
+		now:         t.cfg.Now(),
+		settings:    t.replica.Settings(),
+		deleteDelay: t.cfg.DeleteDelay,
+		summary:     summary,
+		position:    t.index.Position().Offset,
+		indexRoom:   t.cfg.IndexRoom(),
+		outputRoom:  t.maxRewriteOutputBytes(),
 	}
 	if !t.s.settings.TierCompacted {
 		return errObsolete

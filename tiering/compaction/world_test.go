@@ -42,8 +42,14 @@ const (
 
 func settings() config.Topic {
 	return config.Topic{
-		CleanupPolicy: config.CleanupCompact, Tiered: true, TierCompacted: true, SegmentBytes: 16 << 10, SegmentAge: time.Hour,
-		DeleteRetention: retention, MaxCompactionLag: config.Forever, MinCleanableDirtyRatio: 0.5,
+		CleanupPolicy:          config.CleanupCompact,
+		Tiered:                 true,
+		TierCompacted:          true,
+		SegmentBytes:           16 << 10,
+		SegmentAge:             time.Hour,
+		DeleteRetention:        retention,
+		MaxCompactionLag:       config.Forever,
+		MinCleanableDirtyRatio: 0.5,
 	}
 }
 
@@ -103,19 +109,32 @@ func inWorld(t *testing.T, f func(w *world)) {
 
 func newWorld(t testing.TB) *world {
 	w := &world{
-		t: t, fs: disktest.NewCrash(1), bucket: mem.New(), catalog: tiertest.NewCatalog(), producers: producerstate.New(producerstate.Config{}),
-		records: map[cluster.Offset]*record{}, open: map[cluster.ProducerID]*txn{}, uploads: map[cluster.Offset]segmentobject.Source{},
+		t:         t,
+		fs:        disktest.NewCrash(1),
+		bucket:    mem.New(),
+		catalog:   tiertest.NewCatalog(),
+		producers: producerstate.New(producerstate.Config{}),
+		records:   map[cluster.Offset]*record{},
+		open:      map[cluster.ProducerID]*txn{},
+		uploads:   map[cluster.Offset]segmentobject.Source{},
 	}
 	w.store, w.replica = faultstore.New(w.bucket, 1), tiertest.NewReplica(w.fs, w.catalog, "table", 0)
 	w.set(func(s *config.Topic) { *s = settings() })
 	w.room.Store(math.MaxInt64)
 	w.cfg = Config{
-		Store: w.store, Ownership: location.NewOwnership(location.OwnershipConfig{Store: w.bucket, ClusterID: "c"}),
-		Submitter: w.catalog, Catalog: w.catalog, Index: w.newIndex(), Scratch: w.scratch, ScratchRoom: w.room.Load,
-		UploadDeadline: time.Minute, DeleteDelay: deleteDelay,
-		Replica: func(tp cluster.TopicPartition) (Replica, bool) { return w.replica, tp == w.replica.TP },
-		Topic:   topicWith(1, nil), Permit: func() error { return nil },
-		CheckCatalog: func(context.Context, cluster.TopicPartition, cluster.LeaderEpoch) error { return nil },
+		Store:          w.store,
+		Ownership:      location.NewOwnership(location.OwnershipConfig{Store: w.bucket, ClusterID: "c"}),
+		Submitter:      w.catalog,
+		Catalog:        w.catalog,
+		Index:          w.newIndex(),
+		Scratch:        w.scratch,
+		ScratchRoom:    w.room.Load,
+		UploadDeadline: time.Minute,
+		DeleteDelay:    deleteDelay,
+		Replica:        func(tp cluster.TopicPartition) (Replica, bool) { return w.replica, tp == w.replica.TP },
+		Topic:          topicWith(1, nil),
+		Permit:         func() error { return nil },
+		CheckCatalog:   func(context.Context, cluster.TopicPartition, cluster.LeaderEpoch) error { return nil },
 		// So little memory makes a feed merge several times within an object.
 		Cleaner: func() config.Cleaner {
 			return config.Cleaner{Enabled: true, Threads: 1, Backoff: time.Second, DedupeBytes: 1}
@@ -258,9 +277,14 @@ func (w *world) seal() {
 	if len(w.active) > 0 {
 		tp := w.replica.TP
 		w.sealed = append(w.sealed, segmentobject.Source{
-			TopicName: "table", Topic: tp.Topic, Base: recordbatch.Batch(w.active).BaseOffset(), End: w.end,
-			Batches: bytes.NewReader(w.active), Bytes: int64(len(w.active)),
-			ProducerSnapshot: w.producers.Snapshot(), Epochs: slices.Clone(w.epochs.Entries()),
+			TopicName:        "table",
+			Topic:            tp.Topic,
+			Base:             recordbatch.Batch(w.active).BaseOffset(),
+			End:              w.end,
+			Batches:          bytes.NewReader(w.active),
+			Bytes:            int64(len(w.active)),
+			ProducerSnapshot: w.producers.Snapshot(),
+			Epochs:           slices.Clone(w.epochs.Entries()),
 		})
 		w.active = nil
 	}
@@ -290,7 +314,12 @@ func (w *world) upload(src segmentobject.Source) {
 	o, err := segmentobject.Build(ctx, src)
 	require.NoError(w.t, err)
 	span := request.SegmentSpan{
-		ID: src.Segment, Base: src.Base, End: src.End, LeaderEpoch: w.epoch(), Location: layout.Location, Key: layout.SegmentKey(tp, src.Base, src.Segment),
+		ID:          src.Segment,
+		Base:        src.Base,
+		End:         src.End,
+		LeaderEpoch: w.epoch(),
+		Location:    layout.Location,
+		Key:         layout.SegmentKey(tp, src.Base, src.Segment),
 	}
 	_, err = w.bucket.Put(ctx, span.Key, o, o.PutOptions())
 	require.NoError(w.t, err)

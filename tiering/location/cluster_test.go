@@ -30,7 +30,9 @@ func TestBrokersStartTogetherAndOneReturnsWiped(t *testing.T) {
 		startEmpty := func(id int32) *Ownership {
 			var record []byte
 			o := NewOwnership(OwnershipConfig{
-				Store: unconditional{store, time.Duration(id) * time.Millisecond}, ClusterID: "c", Together: true,
+				Store:     unconditional{store, time.Duration(id) * time.Millisecond},
+				ClusterID: "c",
+				Together:  true,
 				Lease: LeaseConfig{
 					Interval: time.Second, Broker: id,
 					Load: func() ([]byte, error) { return record, nil }, Save: func(b []byte) error { record = b; return nil },

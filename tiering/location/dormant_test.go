@@ -17,8 +17,10 @@ func TestAnUnusedStoreIsClaimedAtItsFirstUse(t *testing.T) {
 			store, files := mem.New(), newFiles()
 			var needed atomic.Bool
 			o := NewOwnership(OwnershipConfig{
-				Store: store, ClusterID: "ours", Needed: needed.Load,
-				Lease: LeaseConfig{Interval: time.Second, Load: files.loadClaims, Save: files.saveClaims},
+				Store:     store,
+				ClusterID: "ours",
+				Needed:    needed.Load,
+				Lease:     LeaseConfig{Interval: time.Second, Load: files.loadClaims, Save: files.saveClaims},
 			})
 			o.Start()
 			defer func() { require.NoError(t, o.Close(t.Context())) }()

@@ -56,7 +56,12 @@ type Gate struct {
 func New(cfg Config) *Gate {
 	g := &Gate{cfg: cfg, unsubscribe: func() {}}
 	g.Checker = NewChecker(CheckerConfig{
-		Mesh: cfg.Mesh, Store: cfg.Store, Private: cfg.Private, Others: g.otherBrokers, InUse: g.InUse, Logger: cfg.Logger,
+		Mesh:     cfg.Mesh,
+		Store:    cfg.Store,
+		Private:  cfg.Private,
+		Others:   g.otherBrokers,
+		InUse:    g.InUse,
+		Logger:   cfg.Logger,
 		Attached: cfg.Broker.Store.Attached && !planted.On(planted.AttachWritesProofs),
 		Forming:  func() bool { return len(cfg.Metadata().Image().Nodes()) < cfg.Broker.ConfiguredVoters() },
 	})
@@ -75,7 +80,11 @@ func (g *Gate) InitOwnership(clusterID string) *Ownership {
 		needed = g.needsStore
 	}
 	g.ownership = NewOwnership(OwnershipConfig{
-		Store: g.cfg.Store, ClusterID: clusterID, Logger: g.cfg.Logger, Expected: g.expectedLocation, LastWriter: g.cfg.LastWriter,
+		Store:      g.cfg.Store,
+		ClusterID:  clusterID,
+		Logger:     g.cfg.Logger,
+		Expected:   g.expectedLocation,
+		LastWriter: g.cfg.LastWriter,
 		Lease: LeaseConfig{
 			Interval:          renewalInterval,
 			Broker:            b.NodeID,
@@ -84,7 +93,8 @@ func (g *Gate) InitOwnership(clusterID string) *Ownership {
 			Point:             g.cfg.Point,
 			AwaitRestoreCheck: g.cfg.AwaitRestoreCheck,
 		},
-		Together: len(b.Peers()) > 0 && g.cfg.Store.Location().IsBucket(), Needed: needed,
+		Together: len(b.Peers()) > 0 && g.cfg.Store.Location().IsBucket(),
+		Needed:   needed,
 	})
 	return g.ownership
 }

@@ -89,8 +89,12 @@ func newLease(cfg LeaseConfig) *lease {
 		cfg.Interval = min(max(cfg.Interval, LeaseIntervalMin), LeaseIntervalMax)
 	}
 	return &lease{
-		cfg: cfg, incarnation: cluster.NewUUID().String(), stepLock: make(chan struct{}, 1), lost: make(chan struct{}),
-		failed: make(chan struct{}, 1), cancel: func() {},
+		cfg:         cfg,
+		incarnation: cluster.NewUUID().String(),
+		stepLock:    make(chan struct{}, 1),
+		lost:        make(chan struct{}),
+		failed:      make(chan struct{}, 1),
+		cancel:      func() {},
 	}
 }
 
@@ -582,7 +586,10 @@ func (o *Ownership) writeClaim(ctx context.Context, c *Claim, ifAbsent bool) err
 		return err
 	}
 	_, err = o.cfg.Store.Put(ctx, fmt.Sprintf("%s%020d", o.claimPrefixOf(c.Broker), c.Number), objstore.NewBytesBody(b), objstore.PutOptions{
-		IfAbsent: ifAbsent, CRC32C: objstore.CRC32C(b), HasCRC: true, ContentType: "application/json",
+		IfAbsent:    ifAbsent,
+		CRC32C:      objstore.CRC32C(b),
+		HasCRC:      true,
+		ContentType: "application/json",
 	})
 	return err
 }

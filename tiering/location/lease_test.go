@@ -163,7 +163,9 @@ func runOn(t *testing.T, store objstore.Store, d *testDisk) *testProcess {
 	t.Helper()
 	p := &testProcess{}
 	p.Ownership = NewOwnership(OwnershipConfig{
-		Store: store, ClusterID: "ours", Logger: slog.New(slog.NewTextHandler(p, nil)),
+		Store:     store,
+		ClusterID: "ours",
+		Logger:    slog.New(slog.NewTextHandler(p, nil)),
 		Lease: LeaseConfig{
 			Interval: leaseTick, Broker: 5,
 			Load: func() ([]byte, error) { return d.data, nil },

@@ -277,7 +277,10 @@ func (o *Ownership) PutOwner(ctx context.Context, owner Owner) error {
 		return err
 	}
 	_, err = o.cfg.Store.Put(ctx, o.ownerKey(owner.Generation), objstore.NewBytesBody(b), objstore.PutOptions{
-		IfAbsent: true, CRC32C: objstore.CRC32C(b), HasCRC: true, ContentType: "application/json",
+		IfAbsent:    true,
+		CRC32C:      objstore.CRC32C(b),
+		HasCRC:      true,
+		ContentType: "application/json",
 	})
 	return err
 }

@@ -25,9 +25,21 @@ func TestWhoConfirmsAReplacement(t *testing.T) {
 	// The letters are the other brokers. s shares the store, c has a copy with the old object, e has an empty store,
 	// x has a store that fails, k is killed, and f is fenced. Capitals run release 0.6.
 	for others, want := range map[string]struct{ repair, rewrite bool }{
-		"": {true, true}, "s": {true, true}, "sk": {true, true}, "sx": {true, true}, "sf": {true, true}, "se": {true, true},
-		"c": {}, "e": {}, "kx": {}, "scc": {}, "ff": {rewrite: true}, "sc": {rewrite: true},
-		"SS": {true, true}, "CC": {}, "sC": {rewrite: true},
+		"":    {true, true},
+		"s":   {true, true},
+		"sk":  {true, true},
+		"sx":  {true, true},
+		"sf":  {true, true},
+		"se":  {true, true},
+		"c":   {},
+		"e":   {},
+		"kx":  {},
+		"scc": {},
+		"ff":  {rewrite: true},
+		"sc":  {rewrite: true},
+		"SS":  {true, true},
+		"CC":  {},
+		"sC":  {rewrite: true},
 	} {
 		t.Run(others, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

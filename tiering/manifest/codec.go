@@ -298,8 +298,12 @@ func Decode(key string, b []byte) (*Manifest, error) {
 	}
 	for i, n := 0, d.count(6, runsMax); i < n && d.err == nil; i++ {
 		m.Runs = append(m.Runs, RunRef{
-			Key: d.string(), Base: cluster.Offset(d.varint()), End: cluster.Offset(d.varint()),
-			Count: int32(d.uvarintMax(math.MaxInt32)), Bytes: d.nonNegative(), CRC32C: uint32(d.uvarintMax(math.MaxUint32)),
+			Key:    d.string(),
+			Base:   cluster.Offset(d.varint()),
+			End:    cluster.Offset(d.varint()),
+			Count:  int32(d.uvarintMax(math.MaxInt32)),
+			Bytes:  d.nonNegative(),
+			CRC32C: uint32(d.uvarintMax(math.MaxUint32)),
 		})
 		if d.compacted {
 			m.Runs[i].Digest = [sha256.Size]byte(d.bytes(sha256.Size))

@@ -90,8 +90,15 @@ type Segment struct {
 // FromCatalog converts a catalog segment to a manifest entry.
 func FromCatalog(s catalog.Segment) Segment {
 	return Segment{
-		ID: s.ID, Base: s.Base, End: s.End, LeaderEpoch: s.LeaderEpoch, Key: s.Key, Object: s.Object,
-		FilteredAt: s.FilteredAt, Generation: s.Generation, UploadedMs: s.UploadedMs,
+		ID:          s.ID,
+		Base:        s.Base,
+		End:         s.End,
+		LeaderEpoch: s.LeaderEpoch,
+		Key:         s.Key,
+		Object:      s.Object,
+		FilteredAt:  s.FilteredAt,
+		Generation:  s.Generation,
+		UploadedMs:  s.UploadedMs,
 	}
 }
 

@@ -44,21 +44,38 @@ func segment(i int) Segment {
 	s.LeaderEpoch = 4
 	s.Key = testLayout().SegmentKey(testPartition, s.Base, s.ID)
 	s.Object = request.ObjectSummary{
-		ObjectBytes: 1200, SegmentBytes: 1000, IndexPosition: 1000, IndexBytes: 150, FooterBytes: 50,
-		MinTimestamp: -1, MaxTimestamp: 1_700_000_000_000 + int64(i), RecordCount: 10,
-		FirstEpoch: 3, LastEpoch: 4, FormatVersion: 1, CRC32C: 0xdeadbeef,
+		ObjectBytes:   1200,
+		SegmentBytes:  1000,
+		IndexPosition: 1000,
+		IndexBytes:    150,
+		FooterBytes:   50,
+		MinTimestamp:  -1,
+		MaxTimestamp:  1_700_000_000_000 + int64(i),
+		RecordCount:   10,
+		FirstEpoch:    3,
+		LastEpoch:     4,
+		FormatVersion: 1,
+		CRC32C:        0xdeadbeef,
 	}
 	return s
 }
 
 func sample() *Manifest {
 	return &Manifest{
-		ClusterID: "cluster", Location: "loc", TopicName: "orders", Partition: testPartition, PartitionCount: 16,
-		Version: Version{4, 17}, CreatedMs: 1_700_000_000_000, Internal: true,
-		LogStart: 5, RemoteEnd: 40, LiveStart: 0,
-		Configs:  map[string]string{"retention.ms": "-1", "cleanup.policy": "delete"},
-		Runs:     []RunRef{{Key: "loc/run-1", Base: 0, End: 20, Count: 2, Bytes: 300, CRC32C: 7}},
-		Segments: []Segment{segment(2), segment(3)},
+		ClusterID:      "cluster",
+		Location:       "loc",
+		TopicName:      "orders",
+		Partition:      testPartition,
+		PartitionCount: 16,
+		Version:        Version{4, 17},
+		CreatedMs:      1_700_000_000_000,
+		Internal:       true,
+		LogStart:       5,
+		RemoteEnd:      40,
+		LiveStart:      0,
+		Configs:        map[string]string{"retention.ms": "-1", "cleanup.policy": "delete"},
+		Runs:           []RunRef{{Key: "loc/run-1", Base: 0, End: 20, Count: 2, Bytes: 300, CRC32C: 7}},
+		Segments:       []Segment{segment(2), segment(3)},
 	}
 }
 

@@ -71,7 +71,9 @@ func (w Writer) Put(ctx context.Context, d *Draft) (*Manifest, error) {
 
 func (w Writer) put(ctx context.Context, key string, b []byte) error {
 	_, err := w.Store.Put(ctx, key, objstore.NewBytesBody(b), objstore.PutOptions{
-		IfAbsent: true, CRC32C: objstore.CRC32C(b), HasCRC: true,
+		IfAbsent: true,
+		CRC32C:   objstore.CRC32C(b),
+		HasCRC:   true,
 	})
 	return err
 }

@@ -64,7 +64,14 @@ func (f *fixture) upload(t *testing.T, base cluster.Offset, at time.Time, change
 	defer view.Release()
 	s := manifest.Segment{ID: cluster.NewSegmentID(), Base: view.Base, End: view.Next}
 	source := segmentobject.Source{
-		TopicName: "t", Topic: f.tp.Topic, Segment: s.ID, Base: s.Base, End: s.End, Batches: view.Handle.File(), Bytes: view.Bytes, Created: at,
+		TopicName: "t",
+		Topic:     f.tp.Topic,
+		Segment:   s.ID,
+		Base:      s.Base,
+		End:       s.End,
+		Batches:   view.Handle.File(),
+		Bytes:     view.Bytes,
+		Created:   at,
 	}
 	for _, change := range changes {
 		change(&source)

@@ -38,7 +38,9 @@ func newDistant(t *testing.T, slots int, plan func(i int64) (time.Duration, erro
 	d := &distant{Store: mem.New(), t: t, plan: plan, reg: prometheus.NewRegistry()}
 	require.NoError(t, putTen(d, "k", objstore.PutOptions{}))
 	d.guard = objstore.NewGuard(d, objstore.GuardConfig{
-		Attempts: 1, Metrics: objstore.NewMetrics(d.reg), Concurrency: map[objstore.Verb]int{objstore.VerbGet: slots},
+		Attempts:    1,
+		Metrics:     objstore.NewMetrics(d.reg),
+		Concurrency: map[objstore.Verb]int{objstore.VerbGet: slots},
 	})
 	t.Cleanup(func() {
 		assert.Zero(t, d.open.Load(), "bodies left open")

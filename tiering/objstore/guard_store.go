@@ -140,9 +140,13 @@ func (a *attempt) classifyError(err error) error {
 		return err // the store had answered
 	}
 	return &Error{
-		Op: a.verb, Key: a.key, Endpoint: a.g.Location().Endpoint, Bucket: a.g.Location().Bucket, Class: ErrStalled,
-		Cause:  fmt.Errorf("cut after %v", time.Since(a.start).Round(time.Millisecond)),
-		Remedy: "the store or the network is too slow; remote.store.request.timeout.ms is the time allowed without progress",
+		Op:       a.verb,
+		Key:      a.key,
+		Endpoint: a.g.Location().Endpoint,
+		Bucket:   a.g.Location().Bucket,
+		Class:    ErrStalled,
+		Cause:    fmt.Errorf("cut after %v", time.Since(a.start).Round(time.Millisecond)),
+		Remedy:   "the store or the network is too slow; remote.store.request.timeout.ms is the time allowed without progress",
 	}
 }
 

@@ -109,11 +109,16 @@ func TestThrottledVerbsAreRetried(t *testing.T) {
 func TestBackoffHasJitter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		draws := []float64{0, 0.5}
-		g, fault, _ := guarded(objstore.GuardConfig{Attempts: 3, BackoffMin: 8 * time.Second, BackoffMax: time.Minute, Rand: func() float64 {
-			d := draws[0]
-			draws = draws[1:]
-			return d
-		}})
+		g, fault, _ := guarded(objstore.GuardConfig{
+			Attempts:   3,
+			BackoffMin: 8 * time.Second,
+			BackoffMax: time.Minute,
+			Rand: func() float64 {
+				d := draws[0]
+				draws = draws[1:]
+				return d
+			},
+		})
 		fault.Add(faultstore.Rule{Class: objstore.ErrThrottled})
 		start := time.Now()
 		_, err := g.Head(t.Context(), "k")

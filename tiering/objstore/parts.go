@@ -122,7 +122,9 @@ func (m *multipartUpload) put(ctx context.Context, key string, body Body, o PutO
 	parts, crc, err := m.sendParts(ctx, body)
 	if err == nil && o.HasCRC && o.CRC32C != crc {
 		err = &Error{
-			Op: VerbPut, Key: key, Class: ErrChecksum,
+			Op:    VerbPut,
+			Key:   key,
+			Class: ErrChecksum,
 			Cause: fmt.Errorf("the body has CRC32C %08x, %08x was promised", crc, o.CRC32C),
 		}
 	}

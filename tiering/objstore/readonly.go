@@ -68,7 +68,12 @@ func (s readOnlyStore) Delete(context.Context, ...string) error { return s.refus
 func (s readOnlyStore) refusal(op Verb, key string) error {
 	where := s.Location()
 	return &Error{
-		Op: op, Key: key, Endpoint: where.Endpoint, Bucket: where.Bucket, Class: ErrInvalid, Cause: ErrReadOnly,
-		Remedy: "a store under remote.attach.url is never changed",
+		Op:       op,
+		Key:      key,
+		Endpoint: where.Endpoint,
+		Bucket:   where.Bucket,
+		Class:    ErrInvalid,
+		Cause:    ErrReadOnly,
+		Remedy:   "a store under remote.attach.url is never changed",
 	}
 }

@@ -90,8 +90,12 @@ func (g *Guard) Hanging() error {
 func (g *Guard) stalledError(verb Verb, key string, idle time.Duration) error {
 	loc := g.Location()
 	return &Error{
-		Op: verb, Key: key, Endpoint: loc.Endpoint, Bucket: loc.Bucket, Class: ErrStalled,
-		Cause:  fmt.Errorf("no answer for %v", idle.Round(100*time.Millisecond)),
-		Remedy: "the store hangs or is overloaded; check it, and the network and proxies on the way to remote.store.endpoint",
+		Op:       verb,
+		Key:      key,
+		Endpoint: loc.Endpoint,
+		Bucket:   loc.Bucket,
+		Class:    ErrStalled,
+		Cause:    fmt.Errorf("no answer for %v", idle.Round(100*time.Millisecond)),
+		Remedy:   "the store hangs or is overloaded; check it, and the network and proxies on the way to remote.store.endpoint",
 	}
 }

@@ -25,7 +25,10 @@ type attachPlanner struct {
 
 func newAttachPlan(v *sourceScan, r Request, b config.Broker, store objstore.Location) *attachPlanner {
 	p := &attachPlanner{
-		planner: newPlanner(v.storeScan, r, b, store.String()), choices: v.choices, deletedHere: v.deletedHere, deletedAtSource: map[cluster.TopicID]bool{},
+		planner:         newPlanner(v.storeScan, r, b, store.String()),
+		choices:         v.choices,
+		deletedHere:     v.deletedHere,
+		deletedAtSource: map[cluster.TopicID]bool{},
 	}
 	p.generation = math.MaxUint64 // every backup is another cluster's
 	p.plan.Mode, p.plan.AsOfMs = r.modeFor(""), r.AsOfMs

@@ -32,7 +32,14 @@ func TestThePlanNamesWhatALostPartitionLacks(t *testing.T) {
 func TestRecordsThatWereNeverUploadedAreNotBlamedOnTheWindow(t *testing.T) {
 	s := newSourceStore(t)
 	s.write(&manifest.Manifest{
-		TopicName: "t", Partition: s.tp, PartitionCount: 1, Version: manifest.Version{Sequence: 1}, CreatedMs: 200, LogStart: 50, LiveStart: 50, RemoteEnd: 50,
+		TopicName:      "t",
+		Partition:      s.tp,
+		PartitionCount: 1,
+		Version:        manifest.Version{Sequence: 1},
+		CreatedMs:      200,
+		LogStart:       50,
+		LiveStart:      50,
+		RemoteEnd:      50,
 	})
 	plan, warnings := s.plan(t, 100)
 	require.Len(t, plan.Lost, 1)

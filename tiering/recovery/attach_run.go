@@ -148,7 +148,12 @@ func (s *Service) applyAttachment(ctx context.Context, j *job, p *attachPlanner)
 	var total int64
 	for _, t := range p.topics {
 		create.Topics = append(create.Topics, request.AttachedTopic{
-			ID: t.ID, Name: t.Name, Partitions: t.Partitions, Configs: t.Configs, Mode: string(p.modeFor(t.Name)), AsOfMs: p.asOfFor(t.Name),
+			ID:         t.ID,
+			Name:       t.Name,
+			Partitions: t.Partitions,
+			Configs:    t.Configs,
+			Mode:       string(p.modeFor(t.Name)),
+			AsOfMs:     p.asOfFor(t.Name),
 		})
 		ease.Topics = append(ease.Topics, t.ID)
 	}

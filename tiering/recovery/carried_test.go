@@ -98,7 +98,11 @@ func fates() map[string]fate {
 		},
 		"PartitionsChanged": {
 			records: []command.Record{command.PartitionsChanged{Topic: id, Changes: []command.PartitionChange{{
-				PartitionEpoch: 1, Leader: 1, LeaderEpoch: 1 << 20, ISR: one, Layout: &command.Layout{Replicas: one, Dirs: make([]cluster.DirectoryID, 1), MinISR: 1},
+				PartitionEpoch: 1,
+				Leader:         1,
+				LeaderEpoch:    1 << 20,
+				ISR:            one,
+				Layout:         &command.Layout{Replicas: one, Dirs: make([]cluster.DirectoryID, 1), MinISR: 1},
 			}}}},
 			carried: func(p *planner) bool {
 				return p.plan.Topics[0].Replication == 1 && p.counters.LeaderEpochs[cluster.TopicPartition{Topic: id}] > 1<<20
@@ -132,11 +136,20 @@ func fates() map[string]fate {
 			records: []command.Record{command.ProducerIDsAllocated{Next: 1 << 40}},
 			carried: func(p *planner) bool { return p.counters.NextProducerID > 1<<40 },
 		},
-		"SegmentPublished": manifested, "LogStartAdvanced": manifested, "SegmentsSwapped": manifested,
-		"CatalogReset": manifested, "SegmentRestored": manifested,
+		"SegmentPublished": manifested,
+		"LogStartAdvanced": manifested,
+		"SegmentsSwapped":  manifested,
+		"CatalogReset":     manifested,
+		"SegmentRestored":  manifested,
 
-		"ControllerStarted": machines, "BrokerRegistered": machines, "BrokerState": machines, "BrokerUnregistered": machines,
-		"NodeRegistered": machines, "NodeUnregistered": machines, "DirsAssigned": machines, "MovementSet": machines,
+		"ControllerStarted":  machines,
+		"BrokerRegistered":   machines,
+		"BrokerState":        machines,
+		"BrokerUnregistered": machines,
+		"NodeRegistered":     machines,
+		"NodeUnregistered":   machines,
+		"DirsAssigned":       machines,
+		"MovementSet":        machines,
 
 		"ClusterCreated":        {leftOut: "an old broker would accept a store that bears its own cluster's id"},
 		"FeatureSet":            {leftOut: "levels depend on the new cluster's release; the plan names those that differ"},
@@ -192,13 +205,28 @@ func TestEveryFieldOfTheCatalogIsCarriedOrListed(t *testing.T) {
 		leftOut           map[string]string
 	}{
 		{reflect.TypeFor[catalog.Segment](), reflect.TypeFor[manifest.Segment](), map[string]string{
-			"Location": "it is the manifest's", "PrefixMaxTimestamp": derived,
-			"StartEpoch": retriable, "State": retriable, "Abandoned": retriable, "DeadlineMs": retriable, "ChangedMs": retriable,
+			"Location":           "it is the manifest's",
+			"PrefixMaxTimestamp": derived,
+			"StartEpoch":         retriable,
+			"State":              retriable,
+			"Abandoned":          retriable,
+			"DeadlineMs":         retriable,
+			"ChangedMs":          retriable,
 		}},
 		{reflect.TypeFor[catalog.Summary](), reflect.TypeFor[manifest.Manifest](), map[string]string{
-			"LiveCount": derived, "LiveBytes": derived, "LiveSegmentBytes": derived, "MaxTimestamp": derived, "LastEpoch": derived,
-			"StartedCount": retriable, "DeadCount": retriable, "DeadBytes": retriable,
-			"CleanPoint": purge, "CleanPointMs": purge, "PurgePoint": purge, "ImportEnd": imports, "ImportEpoch": imports,
+			"LiveCount":        derived,
+			"LiveBytes":        derived,
+			"LiveSegmentBytes": derived,
+			"MaxTimestamp":     derived,
+			"LastEpoch":        derived,
+			"StartedCount":     retriable,
+			"DeadCount":        retriable,
+			"DeadBytes":        retriable,
+			"CleanPoint":       purge,
+			"CleanPointMs":     purge,
+			"PurgePoint":       purge,
+			"ImportEnd":        imports,
+			"ImportEpoch":      imports,
 		}},
 	} {
 		for _, field := range reflect.VisibleFields(c.catalog) {

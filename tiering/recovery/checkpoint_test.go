@@ -23,7 +23,10 @@ func TestCheckpointIsRetriedAndSynced(t *testing.T) {
 		fs := disktest.NewFault(crash, disktest.FailFrom(0))
 		var log bytes.Buffer
 		r := &Recovery{cfg: Config{
-			FS: fs, Broker: config.Broker{LogDirs: dirs}, Metadata: fixedImage{img: image.Empty().WithRaftIndex(7)}, Logger: slog.New(slog.NewTextHandler(&log, nil)),
+			FS:       fs,
+			Broker:   config.Broker{LogDirs: dirs},
+			Metadata: fixedImage{img: image.Empty().WithRaftIndex(7)},
+			Logger:   slog.New(slog.NewTextHandler(&log, nil)),
 		}}
 		c := r.StartCheckpointer()
 		time.Sleep(5 * checkpointEvery)

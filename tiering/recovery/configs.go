@@ -135,7 +135,11 @@ func (r *Recovery) effectiveConfig(t *checkpointTopic, configs map[string]string
 		defaults = func(id cluster.BrokerID) map[string]string { return r.saved.Defaults[id] }
 	}
 	return config.EffectiveTopic(config.Layers{
-		Topic: configs, Broker: defaults(r.self()), Cluster: defaults(cluster.NoBroker), Static: r.cfg.Broker.Static, TieredByDefault: t.TieredByDefault,
+		Topic:           configs,
+		Broker:          defaults(r.self()),
+		Cluster:         defaults(cluster.NoBroker),
+		Static:          r.cfg.Broker.Static,
+		TieredByDefault: t.TieredByDefault,
 	})
 }
 

@@ -25,9 +25,12 @@ func TestOffsetsReachTheirGroupsCoordinator(t *testing.T) {
 			l, err := host.Listen(":1")
 			require.NoError(t, err)
 			c := Coordinators{
-				Self: id, Image: func() *image.Image { return w.img }, Mesh: peer.New(host, peer.Identity{Node: id}),
-				OffsetsTopic: "offsets", CreateTopic: func(context.Context) {},
-				CatchUp: func(context.Context) error { events <- fmt.Sprint(id, " catches up"); return nil },
+				Self:         id,
+				Image:        func() *image.Image { return w.img },
+				Mesh:         peer.New(host, peer.Identity{Node: id}),
+				OffsetsTopic: "offsets",
+				CreateTopic:  func(context.Context) {},
+				CatchUp:      func(context.Context) error { events <- fmt.Sprint(id, " catches up"); return nil },
 				Restore: func(_ context.Context, _ string, got []group.CommitPartition) error {
 					events <- fmt.Sprint(id, " restores ", got[0].Offset)
 					return nil

@@ -111,9 +111,17 @@ func TestARevokedPrincipalGetsNoUnrecoveredACL(t *testing.T) {
 	other.Principal = "User:other"
 	old.do(rows(other.Row()))
 	w.recoverTopic("urgent")
-	w.do(w.img.ExcludeFromRecovery(image.ACLFilterExclusion(access.Filter{AnyName: true, AnyHost: true, ACL: access.ACL{
-		Resource: access.AnyResource, Pattern: access.AnyPattern, Principal: "User:eve", Operation: access.AnyOperation, Permission: access.AnyPermission,
-	}}))...)
+	w.do(w.img.ExcludeFromRecovery(image.ACLFilterExclusion(access.Filter{
+		AnyName: true,
+		AnyHost: true,
+		ACL: access.ACL{
+			Resource:   access.AnyResource,
+			Pattern:    access.AnyPattern,
+			Principal:  "User:eve",
+			Operation:  access.AnyOperation,
+			Permission: access.AnyPermission,
+		},
+	}))...)
 	for _, p := range []*planner{w.plan(Request{}, old), newWorld(t, "third", 1, nil).plan(Request{}, old, w)} {
 		require.Equal(t, 1, p.plan.ACLs)
 		require.Contains(t, p.access, other.Row())

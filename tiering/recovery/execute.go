@@ -347,9 +347,18 @@ func (s *Service) correctManifests(ctx context.Context, w manifest.Writer, t *fo
 	known := s.cfg.Metadata.Catalog()
 	sum, _ := known.Summary(part.tp)
 	m := manifest.Manifest{
-		ClusterID: s.cfg.Metadata.Image().ClusterID(), TopicName: t.Name, Partition: part.tp, PartitionCount: t.Partitions, Configs: t.Configs,
-		Version: manifest.Version{LeaderEpoch: epoch, Sequence: 1}, CreatedMs: s.cfg.Now().UnixMilli(),
-		LogStart: sum.LogStart, RemoteEnd: sum.RemoteEnd, LiveStart: sum.RemoteEnd, Generation: sum.Generation, Floor: sum.Floor,
+		ClusterID:      s.cfg.Metadata.Image().ClusterID(),
+		TopicName:      t.Name,
+		Partition:      part.tp,
+		PartitionCount: t.Partitions,
+		Configs:        t.Configs,
+		Version:        manifest.Version{LeaderEpoch: epoch, Sequence: 1},
+		CreatedMs:      s.cfg.Now().UnixMilli(),
+		LogStart:       sum.LogStart,
+		RemoteEnd:      sum.RemoteEnd,
+		LiveStart:      sum.RemoteEnd,
+		Generation:     sum.Generation,
+		Floor:          sum.Floor,
 	}
 	for first := range known.Live(part.tp, 0) {
 		m.LiveStart = first.Base

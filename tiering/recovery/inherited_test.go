@@ -70,7 +70,10 @@ func TestATopicThatIsLaterThanTheSnapshot(t *testing.T) {
 			v.backups = nil
 		}
 		v.partition(cluster.TopicPartition{Topic: idOf("t")}).manifest = &manifest.Manifest{
-			ClusterID: "old", TopicName: "t", CreatedMs: 1, Configs: map[string]string{"retention.bytes": "-1"},
+			ClusterID: "old",
+			TopicName: "t",
+			CreatedMs: 1,
+			Configs:   map[string]string{"retention.bytes": "-1"},
 		}
 		p := newPlan(v, Request{}, w.broker, "")
 		var unknown []string
@@ -101,7 +104,11 @@ func TestAnUndeletedTopicHasItsLastSettings(t *testing.T) {
 		p := newPlan(v, Request{Names: []string{"t"}}, old.broker, "")
 		require.Equal(t, topic.Configs, p.topics[0].Configs)
 		require.Equal(t, PlanTopic{
-			Name: "t", ID: topic.ID.String(), Action: Undelete, Replication: 3, Partitions: []PlanPartition{{Objects: 2, Bytes: 100}},
+			Name:        "t",
+			ID:          topic.ID.String(),
+			Action:      Undelete,
+			Replication: 3,
+			Partitions:  []PlanPartition{{Objects: 2, Bytes: 100}},
 		}, p.plan.Topics[0])
 	}
 }

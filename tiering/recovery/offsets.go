@@ -73,8 +73,13 @@ func (p *planner) planGroupOffsetsAndShareState(groups []backup.Group, queues []
 			if t := take(g.ID, o.Topic, o.Partition, false); t != nil {
 				end := p.partition(cluster.TopicPartition{Topic: t.ID, Partition: o.Partition}).end
 				p.offsets[g.ID] = append(p.offsets[g.ID], group.CommitPartition{
-					Topic: t.Name, TopicID: t.ID, Partition: o.Partition, Offset: min(o.Offset, end), LeaderEpoch: cluster.NoLeaderEpoch, Metadata: o.Metadata,
-					Mirrored: o.Mirrored,
+					Topic:       t.Name,
+					TopicID:     t.ID,
+					Partition:   o.Partition,
+					Offset:      min(o.Offset, end),
+					LeaderEpoch: cluster.NoLeaderEpoch,
+					Metadata:    o.Metadata,
+					Mirrored:    o.Mirrored,
 				})
 			}
 		}

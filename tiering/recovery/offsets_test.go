@@ -17,10 +17,14 @@ func TestOffsetsComeFromTheLatestGenerationThatHasThem(t *testing.T) {
 	at := func(id string, offset cluster.Offset) *backup.Offsets {
 		return &backup.Offsets{Groups: []backup.Group{{ID: id, Offsets: []backup.Offset{{Topic: backup.TopicID(topic.ID), Offset: offset}}}}}
 	}
-	v := &storeScan{img: image.Empty(), topics: map[cluster.TopicID]map[int32]*scannedPartition{}, backups: []backup.Backup{
-		{Generation: 2, Offsets: []*backup.Offsets{at("a", 100)}},
-		{Generation: 1, Offsets: []*backup.Offsets{at("a", 200), at("b", 300)}},
-	}}
+	v := &storeScan{
+		img:    image.Empty(),
+		topics: map[cluster.TopicID]map[int32]*scannedPartition{},
+		backups: []backup.Backup{
+			{Generation: 2, Offsets: []*backup.Offsets{at("a", 100)}},
+			{Generation: 1, Offsets: []*backup.Offsets{at("a", 200), at("b", 300)}},
+		},
+	}
 	v.partition(cluster.TopicPartition{Topic: topic.ID}).end = 250
 	planned := func(snapshot *backup.Backup) map[string][]cluster.Offset {
 		topic.backup = snapshot

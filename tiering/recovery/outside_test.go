@@ -63,8 +63,13 @@ func TestImpossibleFootersAreDamage(t *testing.T) {
 		builder.Add(1, nil, []byte("v"))
 		batch := builder.Build()
 		source := segmentobject.Source{
-			TopicName: "t", Topic: idOf("t"), Segment: cluster.NewSegmentID(), End: 1,
-			Batches: bytes.NewReader(batch), Bytes: int64(len(batch)), Epochs: []leaderepoch.Entry{{}},
+			TopicName: "t",
+			Topic:     idOf("t"),
+			Segment:   cluster.NewSegmentID(),
+			End:       1,
+			Batches:   bytes.NewReader(batch),
+			Bytes:     int64(len(batch)),
+			Epochs:    []leaderepoch.Entry{{}},
 		}
 		change(&source)
 		object, err := segmentobject.Build(t.Context(), source)

@@ -64,13 +64,17 @@ type planner struct {
 // newPlanner returns a planner with an empty plan.
 func newPlanner(v *storeScan, r Request, b config.Broker, store string) *planner {
 	p := &planner{
-		Request: r, storeScan: v, window: v.img.RecoveryWindow(b.TierRecoveryWindow), generation: v.owner.Generation,
-		self:   cluster.BrokerID(b.NodeID),
-		static: v.img.WithRegisteredTopicDefaults(b.Static), defaults: mergeConfigs(v.img.BrokerConfig(cluster.NoBroker), nil),
-		plan:     Plan{Store: store, Topics: []PlanTopic{}, Lost: []Loss{}, Obstacles: []string{}, Warnings: []string{}},
-		counters: request.RaiseCounters{LeaderEpochs: map[cluster.TopicPartition]cluster.LeaderEpoch{}, NextProducerID: v.img.NextProducerID()},
-		offsets:  map[string][]group.CommitPartition{},
-		queues:   map[string][]group.StoredQueue{},
+		Request:    r,
+		storeScan:  v,
+		window:     v.img.RecoveryWindow(b.TierRecoveryWindow),
+		generation: v.owner.Generation,
+		self:       cluster.BrokerID(b.NodeID),
+		static:     v.img.WithRegisteredTopicDefaults(b.Static),
+		defaults:   mergeConfigs(v.img.BrokerConfig(cluster.NoBroker), nil),
+		plan:       Plan{Store: store, Topics: []PlanTopic{}, Lost: []Loss{}, Obstacles: []string{}, Warnings: []string{}},
+		counters:   request.RaiseCounters{LeaderEpochs: map[cluster.TopicPartition]cluster.LeaderEpoch{}, NextProducerID: v.img.NextProducerID()},
+		offsets:    map[string][]group.CommitPartition{},
+		queues:     map[string][]group.StoredQueue{},
 	}
 	p.topicDefaults = b.TopicDefaults(p.static)
 	p.brokers = max(len(v.img.Brokers()), p.topicDefaults.Voters)

@@ -38,7 +38,9 @@ func TestRestoredDisksGetALaterProtectionBack(t *testing.T) {
 
 	p := plan(map[string]string{config.ProtectionKey: "true", "retention.ms": "-1", "retention.bytes": "5", "segment.ms": "5"})
 	require.Equal(t, []request.AlterConfig{{
-		Kind: request.TopicResource, Name: "t", Ops: []request.ConfigOp{{Key: config.ProtectionKey, Value: "true"}, {Key: "retention.ms", Value: "-1"}},
+		Kind: request.TopicResource,
+		Name: "t",
+		Ops:  []request.ConfigOp{{Key: config.ProtectionKey, Value: "true"}, {Key: "retention.ms", Value: "-1"}},
 	}}, p.configs)
 	require.True(t, p.plan.Topics[0].Protected)
 

@@ -143,7 +143,10 @@ func (s *Service) Recover(ctx context.Context, q url.Values) (any, error) {
 		return nil, location.ErrAttached
 	}
 	return s.poll(ctx, Request{
-		Names: q["name"], Execute: q.Get("execute") == "true", AcceptLoss: q.Get("accept-loss") == "true", AbandonUnrecovered: q.Get("leave-rest") == "true",
+		Names:              q["name"],
+		Execute:            q.Get("execute") == "true",
+		AcceptLoss:         q.Get("accept-loss") == "true",
+		AbandonUnrecovered: q.Get("leave-rest") == "true",
 	}, q.Get("run"))
 }
 

@@ -102,8 +102,10 @@ func (r *Recovery) topicWithFallbackConfigs(name string, id cluster.TopicID) *ch
 		t.Configs = config.SchemasTopicConfigs(false)
 	} else if cluster.IsCoordinatorTopic(name) {
 		t.Configs = map[string]string{
-			"cleanup.policy": "compact", "compression.type": "producer", "flush.messages": "1",
-			"segment.bytes": strconv.Itoa(max(int(r.cfg.Broker.OffsetsTopic.SegmentBytes), 1<<20)),
+			"cleanup.policy":   "compact",
+			"compression.type": "producer",
+			"flush.messages":   "1",
+			"segment.bytes":    strconv.Itoa(max(int(r.cfg.Broker.OffsetsTopic.SegmentBytes), 1<<20)),
 		}
 	}
 	return t

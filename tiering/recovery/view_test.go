@@ -42,7 +42,10 @@ func (s *sourceStore) put(key string, data []byte) {
 func (s *sourceStore) segment(base, end cluster.Offset) manifest.Segment {
 	id := cluster.SegmentID(cluster.NewUUID())
 	seg := manifest.Segment{
-		ID: id, Base: base, End: end, Key: s.w.Layout.SegmentKey(s.tp, base, id),
+		ID:     id,
+		Base:   base,
+		End:    end,
+		Key:    s.w.Layout.SegmentKey(s.tp, base, id),
 		Object: request.ObjectSummary{ObjectBytes: 3, SegmentBytes: 1, IndexPosition: 1, IndexBytes: 1, FooterBytes: 1, MaxTimestamp: int64(end)},
 	}
 	s.put(seg.Key, []byte("seg"))
@@ -51,8 +54,15 @@ func (s *sourceStore) segment(base, end cluster.Offset) manifest.Segment {
 
 func (s *sourceStore) manifestOf(sequence uint64, createdMs int64, segments ...manifest.Segment) *manifest.Manifest {
 	return &manifest.Manifest{
-		TopicName: "t", Partition: s.tp, PartitionCount: 1, Version: manifest.Version{Sequence: sequence}, CreatedMs: createdMs,
-		LogStart: segments[0].Base, LiveStart: segments[0].Base, RemoteEnd: segments[len(segments)-1].End, Segments: segments,
+		TopicName:      "t",
+		Partition:      s.tp,
+		PartitionCount: 1,
+		Version:        manifest.Version{Sequence: sequence},
+		CreatedMs:      createdMs,
+		LogStart:       segments[0].Base,
+		LiveStart:      segments[0].Base,
+		RemoteEnd:      segments[len(segments)-1].End,
+		Segments:       segments,
 	}
 }
 

@@ -41,7 +41,10 @@ func newWorld(t *testing.T, id string, brokers int, file map[string]string) *wor
 func (w *world) apply(sequence uint64, records ...command.Record) {
 	var err error
 	w.img, _, err = w.img.Apply(image.Position{Index: w.img.Index() + 1, Term: 1}, command.Command{
-		Level: w.img.Level(), ControllerEpoch: 1, Sequence: sequence, Records: records,
+		Level:           w.img.Level(),
+		ControllerEpoch: 1,
+		Sequence:        sequence,
+		Records:         records,
 	})
 	require.NoError(w.t, err)
 }

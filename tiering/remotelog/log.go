@@ -214,7 +214,10 @@ func (l *Log) LiveBytes(tp cluster.TopicPartition) int64 {
 // Advance implements partition.LogStartKeeper.
 func (l *Log) Advance(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch, offset, batchBase cluster.Offset) (cluster.Offset, error) {
 	res, err := l.cfg.Submitter.Submit(ctx, request.AdvanceLogStart{
-		Partition: tp, LeaderEpoch: epoch, Offset: offset, BatchBase: batchBase,
+		Partition:   tp,
+		LeaderEpoch: epoch,
+		Offset:      offset,
+		BatchBase:   batchBase,
 	})
 	if errors.Is(err, request.ErrFencedLeaderEpoch) {
 		return 0, fmt.Errorf("%w: %w", partition.ErrNotLeader, err)

@@ -91,7 +91,11 @@ func (c *consumer) fetch() error {
 	ctx, cancel := context.WithTimeout(context.Background(), cmp.Or(c.maxWait, time.Hour))
 	defer cancel()
 	s, err := c.w.log.Read(ctx, c.r.TP, partition.RemoteRead{
-		Offset: c.offset, Bound: noBound, MaxBytes: mib, MinOneBatch: true, LocalFrom: c.localFrom,
+		Offset:      c.offset,
+		Bound:       noBound,
+		MaxBytes:    mib,
+		MinOneBatch: true,
+		LocalFrom:   c.localFrom,
 	})
 	for _, region := range s.Regions {
 		region.Release()

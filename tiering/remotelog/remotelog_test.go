@@ -132,9 +132,19 @@ func (w *world) tier(r *tiertest.Replica) {
 		span := request.SegmentSpan{ID: cluster.NewSegmentID(), Base: s.Base, End: s.Next, LeaderEpoch: epoch, Location: "here"}
 		span.Key = w.layout.SegmentKey(r.TP, s.Base, span.ID)
 		object, err := segmentobject.Build(ctx, segmentobject.Source{
-			TopicName: r.Name, Topic: r.TP.Topic, Partition: r.TP.Partition, Segment: span.ID, Base: s.Base, End: s.Next,
-			LeaderEpoch: epoch, Batches: view.Handle.File(), Bytes: view.Bytes, Aborted: aborted,
-			ProducerSnapshot: view.ProducerSnapshot, Epochs: view.Epochs, Created: time.Now(),
+			TopicName:        r.Name,
+			Topic:            r.TP.Topic,
+			Partition:        r.TP.Partition,
+			Segment:          span.ID,
+			Base:             s.Base,
+			End:              s.Next,
+			LeaderEpoch:      epoch,
+			Batches:          view.Handle.File(),
+			Bytes:            view.Bytes,
+			Aborted:          aborted,
+			ProducerSnapshot: view.ProducerSnapshot,
+			Epochs:           view.Epochs,
+			Created:          time.Now(),
 		})
 		require.NoError(w.t, err)
 		_, err = w.catalog.Submit(ctx, request.StartSegment{Partition: r.TP, LeaderEpoch: epoch, Span: span, Deadline: time.Now().Add(time.Hour)})

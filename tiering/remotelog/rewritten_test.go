@@ -52,9 +52,19 @@ func (w *world) swap(r *tiertest.Replica, inputs []catalog.Segment, keep func(re
 	span := request.SegmentSpan{ID: cluster.NewSegmentID(), Base: first.Base, End: last.End, LeaderEpoch: epoch, Location: "here"}
 	span.Key = w.layout.SegmentKey(r.TP, span.Base, span.ID)
 	object, err := segmentobject.Build(ctx, segmentobject.Source{
-		TopicName: r.Name, Topic: r.TP.Topic, Partition: r.TP.Partition, Segment: span.ID, Base: span.Base, End: span.End, LeaderEpoch: epoch,
-		Batches: bytes.NewReader(data), Bytes: int64(len(data)), Epochs: leaderepoch.FromEntries(epochs).Entries(),
-		Rewritten: true, FirstEpoch: first.Object.FirstEpoch, LastEpoch: last.Object.LastEpoch,
+		TopicName:   r.Name,
+		Topic:       r.TP.Topic,
+		Partition:   r.TP.Partition,
+		Segment:     span.ID,
+		Base:        span.Base,
+		End:         span.End,
+		LeaderEpoch: epoch,
+		Batches:     bytes.NewReader(data),
+		Bytes:       int64(len(data)),
+		Epochs:      leaderepoch.FromEntries(epochs).Entries(),
+		Rewritten:   true,
+		FirstEpoch:  first.Object.FirstEpoch,
+		LastEpoch:   last.Object.LastEpoch,
 	})
 	require.NoError(w.t, err)
 	_, err = w.catalog.Submit(ctx, request.StartSegment{Partition: r.TP, LeaderEpoch: epoch, Span: span, Deadline: time.Now().Add(time.Hour), Rewrite: true})
@@ -117,7 +127,10 @@ func TestLookupsOverRewrittenObjects(t *testing.T) {
 		w.log.EpochEnd(r.TP, 1) // loads the index
 		synctest.Wait()
 		for asked, want := range map[cluster.LeaderEpoch]leaderepoch.Entry{
-			1: {Epoch: 1, Start: old[0].End}, 3: {Epoch: 2, Start: old[1].End}, 4: {Epoch: 4, Start: old[3].End}, 7: {Epoch: 7, Start: end},
+			1: {Epoch: 1, Start: old[0].End},
+			3: {Epoch: 2, Start: old[1].End},
+			4: {Epoch: 4, Start: old[3].End},
+			7: {Epoch: 7, Start: end},
 		} {
 			epoch, at, ok := w.log.EpochEnd(r.TP, asked)
 			require.True(t, ok)

@@ -36,8 +36,16 @@ func TestOffsetsThatCompactionRemoved(t *testing.T) {
 		span := request.SegmentSpan{ID: cluster.NewSegmentID(), Base: base, End: end, LeaderEpoch: 1, Location: "here"}
 		span.Key = w.layout.SegmentKey(r.TP, base, span.ID)
 		object, err := segmentobject.Build(ctx, segmentobject.Source{
-			TopicName: r.Name, Topic: r.TP.Topic, Segment: span.ID, Base: base, End: end, Sparse: true, LeaderEpoch: 1,
-			Batches: bytes.NewReader(data), Bytes: int64(len(data)), Created: time.Now(),
+			TopicName:   r.Name,
+			Topic:       r.TP.Topic,
+			Segment:     span.ID,
+			Base:        base,
+			End:         end,
+			Sparse:      true,
+			LeaderEpoch: 1,
+			Batches:     bytes.NewReader(data),
+			Bytes:       int64(len(data)),
+			Created:     time.Now(),
 		})
 		require.NoError(t, err)
 		_, err = w.catalog.Submit(ctx, request.StartSegment{Partition: r.TP, LeaderEpoch: 1, Span: span, Deadline: time.Now().Add(time.Hour)})

@@ -129,9 +129,13 @@ func (w *batchWalker) next() (batchHeader, error) {
 		return batchHeader{}, err
 	}
 	b := batchHeader{
-		position: w.position, bytes: int64(h.Bytes()),
-		base: h.BaseOffset(), next: h.NextOffset(),
-		maxTimestamp: h.MaxTimestamp(), leaderEpoch: h.PartitionLeaderEpoch(), emptied: h.RecordCount() == 0,
+		position:     w.position,
+		bytes:        int64(h.Bytes()),
+		base:         h.BaseOffset(),
+		next:         h.NextOffset(),
+		maxTimestamp: h.MaxTimestamp(),
+		leaderEpoch:  h.PartitionLeaderEpoch(),
+		emptied:      h.RecordCount() == 0,
 	}
 	if h.Magic() != 2 || b.bytes < recordbatch.HeaderBytes || b.end() > w.limit || b.base < w.lastNext || b.next <= b.base {
 		return batchHeader{}, fmt.Errorf("%w: position %d", errMalformed, w.position)

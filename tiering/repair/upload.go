@@ -52,7 +52,12 @@ func (r *Repairer) repair(p *partition.Partition, o remotelog.BadObject, t *task
 		}
 		id := cluster.NewSegmentID()
 		*in = uploadIntent{created: r.cfg.Now(), span: request.SegmentSpan{
-			ID: id, Base: old.Base, End: old.End, LeaderEpoch: epoch, Location: layout.Location, Key: layout.SegmentKey(o.Partition, old.Base, id),
+			ID:          id,
+			Base:        old.Base,
+			End:         old.End,
+			LeaderEpoch: epoch,
+			Location:    layout.Location,
+			Key:         layout.SegmentKey(o.Partition, old.Base, id),
 		}}
 	}
 	if err := r.sweeper.CheckCatalog(r.ctx, o.Partition, epoch); err != nil {
@@ -91,10 +96,21 @@ func (r *Repairer) buildObject(p *partition.Partition, old catalog.Segment, in *
 		return nil, span, errors.New("its log lacks the end of a transaction")
 	}
 	object, err := segmentobject.Build(r.ctx, segmentobject.Source{
-		TopicName: p.Topic(), Topic: tp.Topic, Partition: tp.Partition, Segment: in.span.ID, Base: old.Base, End: old.End,
-		Sparse:      old.Object.RecordCount != int64(old.End-old.Base) || span.Bytes != old.Object.SegmentBytes,
-		LeaderEpoch: in.span.LeaderEpoch, Batches: span, Bytes: span.Bytes, Created: in.created, KeyScratch: keys,
-		Aborted: span.Aborted, ProducerSnapshot: span.ProducerSnapshot, Epochs: span.Epochs,
+		TopicName:        p.Topic(),
+		Topic:            tp.Topic,
+		Partition:        tp.Partition,
+		Segment:          in.span.ID,
+		Base:             old.Base,
+		End:              old.End,
+		Sparse:           old.Object.RecordCount != int64(old.End-old.Base) || span.Bytes != old.Object.SegmentBytes,
+		LeaderEpoch:      in.span.LeaderEpoch,
+		Batches:          span,
+		Bytes:            span.Bytes,
+		Created:          in.created,
+		KeyScratch:       keys,
+		Aborted:          span.Aborted,
+		ProducerSnapshot: span.ProducerSnapshot,
+		Epochs:           span.Epochs,
 	})
 	first := make(recordbatch.Batch, recordbatch.HeaderBytes)
 	if _, failed := span.ReadAt(first, 0); err != nil || failed != nil {

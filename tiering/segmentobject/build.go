@@ -105,12 +105,28 @@ func (s *Source) inheritEpochs(st *scanStats) {
 func assemble(src Source, sc *scanner, chunkCRCs []uint32, keyBlock []Section) *Object {
 	st := sc.stats
 	f := &Footer{
-		FormatVersion: 1, Topic: src.Topic, TopicName: src.TopicName, Partition: src.Partition,
-		Segment: src.Segment, Base: src.Base, End: src.End, Sparse: src.Sparse, Rewritten: src.Rewritten, Imported: src.Imported,
-		LeaderEpoch: src.LeaderEpoch, FirstEpoch: st.firstEpoch, LastEpoch: st.lastEpoch,
-		MinTimestamp: st.minTimestamp, MaxTimestamp: st.maxTimestamp,
-		RecordCount: st.records, BatchCount: st.batches, Created: time.UnixMilli(src.Created.UnixMilli()).UTC(),
-		SegmentBytes: src.Bytes, ChunkBytes: ChunkBytes, ChunkCRC32C: chunkCRCs, Sections: keyBlock,
+		FormatVersion: 1,
+		Topic:         src.Topic,
+		TopicName:     src.TopicName,
+		Partition:     src.Partition,
+		Segment:       src.Segment,
+		Base:          src.Base,
+		End:           src.End,
+		Sparse:        src.Sparse,
+		Rewritten:     src.Rewritten,
+		Imported:      src.Imported,
+		LeaderEpoch:   src.LeaderEpoch,
+		FirstEpoch:    st.firstEpoch,
+		LastEpoch:     st.lastEpoch,
+		MinTimestamp:  st.minTimestamp,
+		MaxTimestamp:  st.maxTimestamp,
+		RecordCount:   st.records,
+		BatchCount:    st.batches,
+		Created:       time.UnixMilli(src.Created.UnixMilli()).UTC(),
+		SegmentBytes:  src.Bytes,
+		ChunkBytes:    ChunkBytes,
+		ChunkCRC32C:   chunkCRCs,
+		Sections:      keyBlock,
 	}
 	if len(keyBlock) > 0 || src.Rewritten || src.Imported {
 		f.FormatVersion = 2
@@ -131,8 +147,12 @@ func assemble(src Source, sc *scanner, chunkCRCs []uint32, keyBlock []Section) *
 		{SectionEpochs, epochs, epochCount},
 	} {
 		f.Sections = append(f.Sections, Section{
-			Type: s.t, Flags: flagMandatory, Position: f.indexPosition() + int64(len(tail)),
-			Bytes: int64(len(s.b)), CRC32C: objstore.CRC32C(s.b), Count: s.count,
+			Type:     s.t,
+			Flags:    flagMandatory,
+			Position: f.indexPosition() + int64(len(tail)),
+			Bytes:    int64(len(s.b)),
+			CRC32C:   objstore.CRC32C(s.b),
+			Count:    s.count,
 		})
 		tail = append(tail, s.b...)
 	}
@@ -223,7 +243,10 @@ const ContentType = "application/vnd.strandline.segment"
 // bucket's default storage class.
 func (o *Object) PutOptions() objstore.PutOptions {
 	return objstore.PutOptions{
-		IfAbsent: true, CRC32C: o.sum.CRC32C, HasCRC: true, ContentType: ContentType,
+		IfAbsent:        true,
+		CRC32C:          o.sum.CRC32C,
+		HasCRC:          true,
+		ContentType:     ContentType,
 		ConfiguredClass: !o.src.Rewritten,
 	}
 }

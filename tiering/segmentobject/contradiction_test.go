@@ -534,7 +534,11 @@ func TestSourcesAtTheirBounds(t *testing.T) {
 		}
 		require.NoError(t, err, c.name)
 		require.Equal(t, objstore.PutOptions{
-			IfAbsent: true, CRC32C: o.Summary().CRC32C, HasCRC: true, ContentType: "application/vnd.strandline.segment", ConfiguredClass: true,
+			IfAbsent:        true,
+			CRC32C:          o.Summary().CRC32C,
+			HasCRC:          true,
+			ContentType:     "application/vnd.strandline.segment",
+			ConfiguredClass: true,
 		}, o.PutOptions())
 		x, err := segmentobject.Verify(t.Context(), storeBytes(t, readBody(t, o)), "k.seg", -1)
 		require.NoError(t, err, c.name)

@@ -50,9 +50,13 @@ func newKeyWriter(src *Source) *keyWriter {
 	encoder, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest),
 		zstd.WithWindowSize(keyFrameTargetBytes), zstd.WithLowerEncoderMem(true))
 	return &keyWriter{
-		encoder: encoder, gaveUp: err != nil,
-		to: src.KeyScratch, limit: src.Bytes / segmentToKeyBlockRatio, entries: entryReader{aborted: newAbortedSet(src.Aborted)},
-		next: src.Base, section: Section{Type: SectionKeys, Position: src.Bytes},
+		encoder: encoder,
+		gaveUp:  err != nil,
+		to:      src.KeyScratch,
+		limit:   src.Bytes / segmentToKeyBlockRatio,
+		entries: entryReader{aborted: newAbortedSet(src.Aborted)},
+		next:    src.Base,
+		section: Section{Type: SectionKeys, Position: src.Bytes},
 	}
 }
 

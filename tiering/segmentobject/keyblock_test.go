@@ -52,12 +52,16 @@ func everyKind(t testing.TB) (segmentobject.Source, []string) {
 	unreadable := one(recordbatch.Options{BaseOffset: 60, LeaderEpoch: 3}, "claims gzip")
 	unreadable[22] |= byte(recordbatch.Gzip)
 	binary.BigEndian.PutUint32(unreadable[17:], unreadable.ComputeCRC())
-	src := sample{base: 40, end: 70, bytes: slices.Concat(
-		plain.Build(),
-		one(txn(50), "aborted"), recordbatch.NewMarkerBatch(txn(51), 1_600_000_000_000, recordbatch.Marker{Type: recordbatch.ControlAbort}),
-		one(txn(52), "committed"), recordbatch.NewMarkerBatch(txn(53), 1_600_000_000_000, recordbatch.Marker{Type: recordbatch.ControlCommit}),
-		unreadable, one(recordbatch.Options{BaseOffset: 69, LeaderEpoch: 3}, "emptied").AppendWithoutRecords(nil),
-	)}.source()
+	src := sample{
+		base: 40,
+		end:  70,
+		bytes: slices.Concat(
+			plain.Build(),
+			one(txn(50), "aborted"), recordbatch.NewMarkerBatch(txn(51), 1_600_000_000_000, recordbatch.Marker{Type: recordbatch.ControlAbort}),
+			one(txn(52), "committed"), recordbatch.NewMarkerBatch(txn(53), 1_600_000_000_000, recordbatch.Marker{Type: recordbatch.ControlCommit}),
+			unreadable, one(recordbatch.Options{BaseOffset: 69, LeaderEpoch: 3}, "emptied").AppendWithoutRecords(nil),
+		),
+	}.source()
 	src.Aborted = []producerstate.AbortedTxn{
 		{ProducerID: 8, First: 41, Last: 68, LastStableOffset: 69},
 		{ProducerID: 7, First: 55, Last: 56, LastStableOffset: 41},

@@ -68,9 +68,15 @@ func makeSample(base cluster.Offset, count, valueBytes int, seed uint64) sample 
 
 func (s sample) source() segmentobject.Source {
 	return segmentobject.Source{
-		TopicName: "orders", Topic: cluster.TopicID{1, 2, 3, 15: 9}, Partition: 4, Segment: cluster.SegmentID{9, 8, 15: 7},
-		Base: s.base, End: s.end, LeaderEpoch: 5,
-		Batches: bytes.NewReader(s.bytes), Bytes: int64(len(s.bytes)),
+		TopicName:   "orders",
+		Topic:       cluster.TopicID{1, 2, 3, 15: 9},
+		Partition:   4,
+		Segment:     cluster.SegmentID{9, 8, 15: 7},
+		Base:        s.base,
+		End:         s.end,
+		LeaderEpoch: 5,
+		Batches:     bytes.NewReader(s.bytes),
+		Bytes:       int64(len(s.bytes)),
 		Aborted: []producerstate.AbortedTxn{
 			{ProducerID: 1, First: s.base - 20, Last: s.base - 1, LastStableOffset: s.base},
 			{ProducerID: 2, First: s.base - 5, Last: s.base + 3, LastStableOffset: s.base + 4},

@@ -57,7 +57,13 @@ func (st *scanStats) extendEpochRange(first, last cluster.LeaderEpoch) {
 
 func newScanner(key string, base, end cluster.Offset, allowOffsetGaps bool, bytes int64) *scanner {
 	return &scanner{
-		key: key, base: base, end: end, sparse: allowOffsetGaps, bytes: bytes, next: base, timed: recordbatch.NoTimestamp,
+		key:    key,
+		base:   base,
+		end:    end,
+		sparse: allowOffsetGaps,
+		bytes:  bytes,
+		next:   base,
+		timed:  recordbatch.NoTimestamp,
 		stats: scanStats{
 			minTimestamp: recordbatch.NoTimestamp, maxTimestamp: recordbatch.NoTimestamp,
 			firstEpoch: cluster.NoLeaderEpoch, lastEpoch: cluster.NoLeaderEpoch,

@@ -20,8 +20,12 @@ import (
 func TestThroughMinIO(t *testing.T) {
 	m := objstoretest.StartMinIO(t)
 	driver, err := s3.Open(t.Context(), httpstore.Config{
-		Bucket: m.NewBucket(t), Endpoint: m.Endpoint, PathStyle: true,
-		AccessKeyID: m.AccessKey, SecretAccessKey: m.SecretKey, PartBytes: httpstore.MinPartBytes,
+		Bucket:          m.NewBucket(t),
+		Endpoint:        m.Endpoint,
+		PathStyle:       true,
+		AccessKeyID:     m.AccessKey,
+		SecretAccessKey: m.SecretKey,
+		PartBytes:       httpstore.MinPartBytes,
 	})
 	require.NoError(t, err)
 	store := &countingStore{Store: objstore.NewGuard(driver, objstore.GuardConfig{})}

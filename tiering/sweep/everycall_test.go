@@ -125,8 +125,15 @@ func each[R any](w *tier, as func(*tiertest.Replica) R) func() iter.Seq[R] {
 
 func (ti *tier) start() {
 	ti.archive = archive.New(archive.Config{
-		Store: ti.store, Ownership: ti.own, Submitter: ti.catalog, Catalog: ti.catalog, Interval: time.Second, UploadDeadline: 2 * time.Minute, Workers: 1, Due: ti.catalog.Due(),
-		Replicas: each(ti, func(r *tiertest.Replica) archive.Replica { return r }),
+		Store:          ti.store,
+		Ownership:      ti.own,
+		Submitter:      ti.catalog,
+		Catalog:        ti.catalog,
+		Interval:       time.Second,
+		UploadDeadline: 2 * time.Minute,
+		Workers:        1,
+		Due:            ti.catalog.Due(),
+		Replicas:       each(ti, func(r *tiertest.Replica) archive.Replica { return r }),
 		Replica: func(tp cluster.TopicPartition) (archive.Replica, bool) {
 			for _, r := range ti.replicas() {
 				if r.TP == tp {
@@ -137,7 +144,11 @@ func (ti *tier) start() {
 		},
 	})
 	ti.sweep = sweep.New(sweep.Config{
-		Store: ti.store, Ownership: ti.own, Submitter: ti.catalog, Catalog: ti.catalog, ClusterID: "c",
+		Store:     ti.store,
+		Ownership: ti.own,
+		Submitter: ti.catalog,
+		Catalog:   ti.catalog,
+		ClusterID: "c",
 		Topic: func(id cluster.TopicID) (*image.Topic, bool) {
 			for _, r := range ti.replicas() {
 				if r.TP.Topic == id {
@@ -154,15 +165,23 @@ func (ti *tier) start() {
 			}
 			return nil, false
 		},
-		Due:      ti.catalog.Due,
-		Interval: time.Second, ManifestInterval: 3 * time.Second, DeleteDelay: 20 * time.Second, ScrubInterval: -1,
+		Due:              ti.catalog.Due,
+		Interval:         time.Second,
+		ManifestInterval: 3 * time.Second,
+		DeleteDelay:      20 * time.Second,
+		ScrubInterval:    -1,
 	})
 	cache, err := rangecache.Open(rangecache.Config{FS: ti.disk, Dir: tierCache, LimitBytes: 1 << 20})
 	require.NoError(ti.t, err)
 	ti.cache = cache
 	ti.disk.SetInjector(ti.inject)
 	ti.log = remotelog.New(remotelog.Config{
-		Store: ti.store, Catalog: ti.catalog, Submitter: ti.catalog, Cache: cache, Location: ti.own.Location, BadObjectBackoff: 5 * time.Second,
+		Store:            ti.store,
+		Catalog:          ti.catalog,
+		Submitter:        ti.catalog,
+		Cache:            cache,
+		Location:         ti.own.Location,
+		BadObjectBackoff: 5 * time.Second,
 	})
 	ti.archive.Start()
 	ti.sweep.Start()

@@ -57,9 +57,14 @@ type broker struct {
 func startBroker(t *testing.T, fs disk.FS, store objstore.Store) *broker {
 	t.Helper()
 	conf, _, err := config.ParseBroker(map[string]string{
-		"node.id": "1", "log.dirs": "/logs", "metadata.log.dir": "/metadata", "remote.cache.dir": "/cache",
-		"log.retention.check.interval.ms": "100", "log.initial.task.delay.ms": "100", "log.segment.delete.delay.ms": "100",
-		"broker.heartbeat.interval.ms": "200",
+		"node.id":                         "1",
+		"log.dirs":                        "/logs",
+		"metadata.log.dir":                "/metadata",
+		"remote.cache.dir":                "/cache",
+		"log.retention.check.interval.ms": "100",
+		"log.initial.task.delay.ms":       "100",
+		"log.segment.delete.delay.ms":     "100",
+		"broker.heartbeat.interval.ms":    "200",
 	})
 	require.NoError(t, err)
 	b := &broker{t: t, fs: fs, store: store}
@@ -94,13 +99,20 @@ func (b *broker) onClose(f func() error) { b.closers = append(b.closers, f) }
 
 func (b *broker) register(ctx context.Context, conf config.Broker, dirs *logdir.Dirs) {
 	l := lifecycle.Start(lifecycle.Config{
-		Submit: b.meta, HeartbeatEvery: conf.HeartbeatInterval, RequestTimeout: conf.SessionTimeout / 2,
+		Submit:         b.meta,
+		HeartbeatEvery: conf.HeartbeatInterval,
+		RequestTimeout: conf.SessionTimeout / 2,
 		Registration: request.RegisterBroker{
-			Broker: 1, Incarnation: cluster.NewIncarnationID(), LogDirs: dirs.IDs(), Features: image.SupportedFeatures(),
+			Broker:        1,
+			Incarnation:   cluster.NewIncarnationID(),
+			LogDirs:       dirs.IDs(),
+			Features:      image.SupportedFeatures(),
 			PreviousEpoch: dirs.PreviousEpoch(),
 			Listeners:     []request.Listener{{Name: "PLAINTEXT", Host: "localhost", Port: 9092, Security: "PLAINTEXT"}},
 		},
-		Activate: b.replicas.Activate, AppliedIndex: b.replicas.AppliedIndex, OfflineDirs: b.replicas.OfflineDirs,
+		Activate:     b.replicas.Activate,
+		AppliedIndex: b.replicas.AppliedIndex,
+		OfflineDirs:  b.replicas.OfflineDirs,
 	})
 	b.onClose(l.Close)
 	require.NoError(b.t, l.WaitPhase(ctx, lifecycle.Running))
@@ -108,8 +120,13 @@ func (b *broker) register(ctx context.Context, conf config.Broker, dirs *logdir.
 
 func (b *broker) startTier() {
 	b.archiver = archive.New(archive.Config{
-		Store: b.store, Ownership: b.ownership, Submitter: b.meta, Catalog: b.meta.Catalog(), Interval: 100 * time.Millisecond,
-		UploadDeadline: 2 * time.Second, Due: b.replicas.Queue(),
+		Store:          b.store,
+		Ownership:      b.ownership,
+		Submitter:      b.meta,
+		Catalog:        b.meta.Catalog(),
+		Interval:       100 * time.Millisecond,
+		UploadDeadline: 2 * time.Second,
+		Due:            b.replicas.Queue(),
 		Replicas: func() iter.Seq[archive.Replica] {
 			return func(yield func(archive.Replica) bool) {
 				for p := range b.replicas.All() {
@@ -127,10 +144,17 @@ func (b *broker) startTier() {
 	b.archiver.Start()
 	b.onClose(b.archiver.Close)
 	b.sweeper = sweep.New(sweep.Config{
-		Store: b.store, Ownership: b.ownership, Submitter: b.meta, Catalog: b.meta.Catalog(), ClusterID: b.meta.ClusterID(),
-		Topic:     func(id cluster.TopicID) (*image.Topic, bool) { return b.meta.Image().TopicByID(id) },
-		Subscribe: b.meta.Subscribe, Interval: 100 * time.Millisecond, ManifestInterval: 100 * time.Millisecond,
-		DeleteDelay: 300 * time.Millisecond, ScrubInterval: -1,
+		Store:            b.store,
+		Ownership:        b.ownership,
+		Submitter:        b.meta,
+		Catalog:          b.meta.Catalog(),
+		ClusterID:        b.meta.ClusterID(),
+		Topic:            func(id cluster.TopicID) (*image.Topic, bool) { return b.meta.Image().TopicByID(id) },
+		Subscribe:        b.meta.Subscribe,
+		Interval:         100 * time.Millisecond,
+		ManifestInterval: 100 * time.Millisecond,
+		DeleteDelay:      300 * time.Millisecond,
+		ScrubInterval:    -1,
 		Replica: func(tp cluster.TopicPartition) (sweep.Replica, bool) {
 			p, err := b.replicas.Get(tp)
 			return p, err == nil
@@ -221,8 +245,12 @@ func (b *broker) consume(p *partition.Partition, o cluster.Offset) (out []byte, 
 	b.t.Helper()
 	for o < p.HighWatermark() {
 		req := partition.ReadRequest{
-			Offset: o, MaxBytes: 64 << 10, MinOneBatch: true, CurrentLeaderEpoch: cluster.NoLeaderEpoch,
-			LastFetchedEpoch: cluster.NoLeaderEpoch, Replica: cluster.NoBroker,
+			Offset:             o,
+			MaxBytes:           64 << 10,
+			MinOneBatch:        true,
+			CurrentLeaderEpoch: cluster.NoLeaderEpoch,
+			LastFetchedEpoch:   cluster.NoLeaderEpoch,
+			Replica:            cluster.NoBroker,
 		}
 		res, err := p.Read(req)
 		require.NoError(b.t, err)
@@ -314,8 +342,11 @@ func TestThroughARealNode(t *testing.T) {
 		fs, store := disktest.NewCrash(1), mem.New()
 		b := startBroker(t, fs, store)
 		id := b.create("orders", 1, map[string]string{
-			"remote.storage.enable": "true", "internal.segment.bytes": "20000", "local.retention.bytes": "60000",
-			"retention.ms": "-1", "retention.bytes": "-1",
+			"remote.storage.enable":  "true",
+			"internal.segment.bytes": "20000",
+			"local.retention.bytes":  "60000",
+			"retention.ms":           "-1",
+			"retention.bytes":        "-1",
 		})
 		tp := cluster.TopicPartition{Topic: id}
 		p := b.leader(tp)
@@ -413,7 +444,10 @@ func TestFailingStoreThroughARealNode(t *testing.T) {
 		guard := objstore.NewGuard(faults, objstore.GuardConfig{BackoffMin: time.Millisecond, BackoffMax: 10 * time.Millisecond})
 		b := startBroker(t, disktest.NewCrash(3), guard)
 		id := b.create("orders", 3, map[string]string{
-			"remote.storage.enable": "true", "internal.segment.bytes": "20000", "local.retention.bytes": "40000", "retention.ms": "-1",
+			"remote.storage.enable":  "true",
+			"internal.segment.bytes": "20000",
+			"local.retention.bytes":  "40000",
+			"retention.ms":           "-1",
 		})
 		var partitions []*partition.Partition
 		want := make([][]byte, 3)

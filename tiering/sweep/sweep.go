@@ -154,9 +154,13 @@ type Sweeper struct {
 func New(cfg Config) *Sweeper {
 	cfg.setDefaults()
 	s := &Sweeper{
-		cfg: cfg, retries: make(map[cluster.TopicPartition]*retryState), dirty: make(map[cluster.TopicPartition]bool),
-		manifests: make(map[cluster.TopicPartition]*manifestState), finals: make(map[cluster.TopicPartition]time.Time),
-		emptied: make(map[cluster.TopicID]bool), manifestErrs: make(map[cluster.TopicPartition]error),
+		cfg:          cfg,
+		retries:      make(map[cluster.TopicPartition]*retryState),
+		dirty:        make(map[cluster.TopicPartition]bool),
+		manifests:    make(map[cluster.TopicPartition]*manifestState),
+		finals:       make(map[cluster.TopicPartition]time.Time),
+		emptied:      make(map[cluster.TopicID]bool),
+		manifestErrs: make(map[cluster.TopicPartition]error),
 	}
 	s.toSweep, s.toManifest = cfg.Due(), cfg.Due()
 	s.scans = make(map[cluster.TopicPartition]backlogScan)

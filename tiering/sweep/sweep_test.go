@@ -112,16 +112,23 @@ func newWorld(t *testing.T, partitions int) *world {
 	}
 	w.own = location.NewOwnership(location.OwnershipConfig{Store: w.store, ClusterID: "c"})
 	w.cfg = sweep.Config{
-		Store: w.store, Ownership: w.own, Submitter: w.catalog, Catalog: w.catalog, ClusterID: "c",
-		Topic: func(id cluster.TopicID) (*image.Topic, bool) { return w.topic, id == w.topic.ID && !w.gone.Load() },
+		Store:     w.store,
+		Ownership: w.own,
+		Submitter: w.catalog,
+		Catalog:   w.catalog,
+		ClusterID: "c",
+		Topic:     func(id cluster.TopicID) (*image.Topic, bool) { return w.topic, id == w.topic.ID && !w.gone.Load() },
 		Replica: func(tp cluster.TopicPartition) (sweep.Replica, bool) {
 			if w.gone.Load() || tp.Topic != w.topic.ID {
 				return nil, false
 			}
 			return w.replicas[tp.Partition], true
 		},
-		Due:      w.catalog.Due,
-		Interval: time.Second, ManifestInterval: 3 * time.Second, DeleteDelay: 20 * time.Second, ScrubInterval: -1,
+		Due:              w.catalog.Due,
+		Interval:         time.Second,
+		ManifestInterval: 3 * time.Second,
+		DeleteDelay:      20 * time.Second,
+		ScrubInterval:    -1,
 	}
 	return w
 }
@@ -130,7 +137,13 @@ func (w *world) start() {
 	w.s = sweep.New(w.cfg)
 	w.s.Start()
 	w.a = archive.New(archive.Config{
-		Store: w.store, Ownership: w.own, Submitter: w.catalog, Catalog: w.catalog, Interval: time.Second, UploadDeadline: w.uploads, Due: w.catalog.Due(),
+		Store:          w.store,
+		Ownership:      w.own,
+		Submitter:      w.catalog,
+		Catalog:        w.catalog,
+		Interval:       time.Second,
+		UploadDeadline: w.uploads,
+		Due:            w.catalog.Due(),
 		Replicas: func() iter.Seq[archive.Replica] {
 			return func(yield func(archive.Replica) bool) {
 				for _, r := range w.replicas {

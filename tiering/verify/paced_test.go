@@ -37,7 +37,11 @@ func TestCappedRunsShareOneRate(t *testing.T) {
 		mesh := peer.New(memnet.New().Host("a"), peer.Identity{})
 		defer mesh.Close()
 		s := NewService(Config{
-			Store: zeros{}, Remote: remote, Image: image.Empty, Mesh: mesh, Save: func() {},
+			Store:   zeros{},
+			Remote:  remote,
+			Image:   image.Empty,
+			Mesh:    mesh,
+			Save:    func() {},
 			CatchUp: func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }, // the test reads in the runs' place
 		})
 		defer s.Close()

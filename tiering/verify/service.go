@@ -149,7 +149,10 @@ func (s *Service) findOrStartVerification(req Request) (*verification, error) {
 	}
 	r := &verification{Config: s.cfg, Request: req, ended: make(chan struct{})}
 	r.progress = Progress{Run: cluster.NewUUID().String(), Report: Report{
-		Store: s.cfg.Store.Location().String(), WholeStore: req.WholeStore, Topics: len(req.Topics), Unknown: []Finding{},
+		Store:      s.cfg.Store.Location().String(),
+		WholeStore: req.WholeStore,
+		Topics:     len(req.Topics),
+		Unknown:    []Finding{},
 	}}
 	r.progress.NewerThanMs = req.NewerThan.Milliseconds()
 	if req.Capped {

@@ -26,8 +26,11 @@ const (
 
 func (f Finding) toRemoteFinding() remotelog.Finding {
 	return remotelog.Finding{
-		Key: f.Key, Partition: f.of, Segment: f.segment, Withheld: f.Problem == Unreadable,
-		Problem: fmt.Sprintf("`tier verify` has found a bad object, %q: %s (%s)", f.Key, f.Problem, f.Detail),
+		Key:       f.Key,
+		Partition: f.of,
+		Segment:   f.segment,
+		Withheld:  f.Problem == Unreadable,
+		Problem:   fmt.Sprintf("`tier verify` has found a bad object, %q: %s (%s)", f.Key, f.Problem, f.Detail),
 	}
 }
 

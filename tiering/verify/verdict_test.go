@@ -45,7 +45,10 @@ func TestAVerdictReachesTheBrokersThatAnswer(t *testing.T) {
 			return struct{}{}, nil
 		})
 		s := NewService(Config{
-			Self: 1, Mesh: mesh(1), Image: func() *image.Image { return img }, Remote: remotelog.New(remotelog.Config{}),
+			Self:   1,
+			Mesh:   mesh(1),
+			Image:  func() *image.Image { return img },
+			Remote: remotelog.New(remotelog.Config{}),
 		})
 		s.cfg.Mesh.ResolveBrokers(func(to cluster.BrokerID) (peer.Endpoint, bool) {
 			return peer.Endpoint{Node: to, Address: fmt.Sprintf("b%d:1", to)}, true

@@ -64,9 +64,16 @@ const (
 )
 
 func readForwardedProduce(in *varint.Reader) *forwardedProduce {
-	p := &forwardedProduce{number: in.Uint(), stream: in.Uint(), Write: Write{
-		Version: in.Int16(), Acks: in.Int16(), Timeout: time.Duration(in.Int32()) * time.Millisecond, TransactionalID: readNullableString(in),
-	}}
+	p := &forwardedProduce{
+		number: in.Uint(),
+		stream: in.Uint(),
+		Write: Write{
+			Version:         in.Int16(),
+			Acks:            in.Int16(),
+			Timeout:         time.Duration(in.Int32()) * time.Millisecond,
+			TransactionalID: readNullableString(in),
+		},
+	}
 	spans := map[cluster.BrokerID]bundle.Span{}
 	for range in.Count(spanBytesMin) {
 		id := cluster.BrokerID(in.Int32())

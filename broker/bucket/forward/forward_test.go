@@ -277,10 +277,20 @@ func TestNoFaultOfTheStoreFailsOrReordersAWrite(t *testing.T) {
 
 func example() *forwardedProduce {
 	spans := map[cluster.BrokerID]bundle.Span{2: {Bundle: bundle.ID{Minute: 1, Broker: 2, Incarnation: 3, Number: 4}, Position: 5, Length: 60}}
-	return &forwardedProduce{number: 1, stream: 2, Write: Write{Version: 3, Acks: -1, Timeout: 4 * time.Millisecond, TransactionalID: new("x"), Batches: []Batch{
-		{TP: tp(1), Records: []byte("r"), Forwarded: partition.Forwarded{Arrival: partition.ArrivalPosition{End: 6, LastEpoch: 7}}},
-		{TP: tp(2), Forwarded: partition.Forwarded{Bundled: bundle.Location{Spans: spans, Position: 8, Length: 9, CRC: 10}}},
-	}}}
+	return &forwardedProduce{
+		number: 1,
+		stream: 2,
+		Write: Write{
+			Version:         3,
+			Acks:            -1,
+			Timeout:         4 * time.Millisecond,
+			TransactionalID: new("x"),
+			Batches: []Batch{
+				{TP: tp(1), Records: []byte("r"), Forwarded: partition.Forwarded{Arrival: partition.ArrivalPosition{End: 6, LastEpoch: 7}}},
+				{TP: tp(2), Forwarded: partition.Forwarded{Bundled: bundle.Location{Spans: spans, Position: 8, Length: 9, CRC: 10}}},
+			},
+		},
+	}
 }
 
 func unsized(*Batch, int) {}

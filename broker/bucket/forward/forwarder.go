@@ -78,10 +78,14 @@ func New(cfg Config) *Forwarder {
 	f.numbers.Store(rand.Uint64N(1 << 40)) //nolint:gosec // need only differ from the numbers used before a restart
 	f.own = f.newInbox(f.ctx, cfg.Self)
 	f.peerStreams = ordered.New(ordered.Config{
-		Mesh: cfg.Mesh, Kind: streamKind, BytesMax: cfg.Settings.BufferBytes + 2*cfg.RequestBytesMax, CallsMax: callsMax,
+		Mesh:     cfg.Mesh,
+		Kind:     streamKind,
+		BytesMax: cfg.Settings.BufferBytes + 2*cfg.RequestBytesMax,
+		CallsMax: callsMax,
 		Accept: func(ctx context.Context, from cluster.BrokerID) ordered.CallHandler {
 			return f.newInbox(ctx, from).serve
-		}, Logger: cfg.Logger,
+		},
+		Logger: cfg.Logger,
 	})
 	return f
 }

@@ -84,8 +84,15 @@ func bubble(t *testing.T, o options, run func(w *world)) {
 				return peer.Endpoint{Node: to, Address: fmt.Sprintf("b%d:1", to)}, true
 			})
 			f := New(Config{
-				Self: id, Settings: settings, RequestBytesMax: 1 << 20, Image: w.img.Load, Bundles: &w.store, Mesh: mesh,
-				Registry: prometheus.NewRegistry(), LimitHit: func(string) { w.paused.Add(1) }, Logger: slog.New(slog.DiscardHandler),
+				Self:            id,
+				Settings:        settings,
+				RequestBytesMax: 1 << 20,
+				Image:           w.img.Load,
+				Bundles:         &w.store,
+				Mesh:            mesh,
+				Registry:        prometheus.NewRegistry(),
+				LimitHit:        func(string) { w.paused.Add(1) },
+				Logger:          slog.New(slog.DiscardHandler),
 			})
 			f.Serve(func() Session { return leader{w, id} })
 			defer f.Close()

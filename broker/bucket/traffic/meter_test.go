@@ -49,7 +49,10 @@ func TestBytesAreCountedByWhereTheOtherEndIs(t *testing.T) {
 	produce(m, &c, "", "none", 300)
 	produce(m, &c, "elsewhere", "other", 4000)
 	require.Equal(t, map[Flow]float64{
-		{topic, Replication, CrossZone}: 1 << 3, {topic, Produce, SameZone}: 1, {topic, Produce, CrossZone}: 20, {topic, Produce, UnknownZone}: 4300,
+		{topic, Replication, CrossZone}: 1 << 3,
+		{topic, Produce, SameZone}:      1,
+		{topic, Produce, CrossZone}:     20,
+		{topic, Produce, UnknownZone}:   4300,
 	}, m.Flows())
 	require.Equal(t, map[Identity]float64{alice("none"): 300, alice("other"): 4000}, m.UnknownZoneBytesByClient())
 

@@ -30,9 +30,13 @@ func (g *Group) Members() []Member {
 	list := make([]Member, 0, len(g.members))
 	for _, m := range g.members {
 		list = append(list, Member{
-			MemberID: m.id, InstanceID: m.instance, Client: m.client,
-			RebalanceTimeout: m.rebalanceTimeout, SessionTimeout: m.sessionTimeout,
-			Protocols: m.protocols, Assignment: m.assignment,
+			MemberID:         m.id,
+			InstanceID:       m.instance,
+			Client:           m.client,
+			RebalanceTimeout: m.rebalanceTimeout,
+			SessionTimeout:   m.sessionTimeout,
+			Protocols:        m.protocols,
+			Assignment:       m.assignment,
 		})
 	}
 	return list
@@ -77,9 +81,12 @@ func DowngradeFromConsumerGroup(cfg Config, id string, now time.Time, generation
 	g := New(cfg, id, now)
 	for _, o := range members {
 		m := &member{
-			id: o.MemberID, instance: o.InstanceID, client: o.Client,
-			rebalanceTimeout: o.RebalanceTimeout, sessionTimeout: o.SessionTimeout,
-			protocols: o.Protocols,
+			id:               o.MemberID,
+			instance:         o.InstanceID,
+			client:           o.Client,
+			rebalanceTimeout: o.RebalanceTimeout,
+			sessionTimeout:   o.SessionTimeout,
+			protocols:        o.Protocols,
 		}
 		g.add(m, group.ConsumerProtocol)
 		g.renewSession(now, m, m.sessionTimeout)

@@ -70,10 +70,15 @@ type Group struct {
 // and rejects clients that claim to be members.
 func New(cfg Config, id string, now time.Time) *Group {
 	return &Group{
-		cfg: cfg, id: id,
-		state: group.Empty, previous: group.Dead, stateTime: time.UnixMilli(now.UnixMilli()),
-		byID: map[string]*member{}, static: map[string]*member{},
-		pending: map[string]*session{}, supporters: map[string]int{},
+		cfg:        cfg,
+		id:         id,
+		state:      group.Empty,
+		previous:   group.Dead,
+		stateTime:  time.UnixMilli(now.UnixMilli()),
+		byID:       map[string]*member{},
+		static:     map[string]*member{},
+		pending:    map[string]*session{},
+		supporters: map[string]int{},
 	}
 }
 

@@ -15,8 +15,11 @@ var generous = Config{MaxSessionTimeout: time.Hour, MaxSize: 10}
 
 func request(token group.RequestToken, id string) group.JoinRequest {
 	return group.JoinRequest{
-		Token: token, NewMemberID: id, ProtocolType: group.ConsumerProtocol, SessionTimeout: time.Minute,
-		Protocols: []group.Protocol{{Name: "range", Metadata: metadata("t")}},
+		Token:          token,
+		NewMemberID:    id,
+		ProtocolType:   group.ConsumerProtocol,
+		SessionTimeout: time.Minute,
+		Protocols:      []group.Protocol{{Name: "range", Metadata: metadata("t")}},
 	}
 }
 
@@ -83,7 +86,11 @@ func TestARecordThatContradictsItself(t *testing.T) {
 	twin, namesake := m, m
 	twin.InstanceID, namesake.MemberID = "B", "m2"
 	g, err := Load(generous, "g", start, []group.Record{group.MetadataRecord("g", group.Metadata{
-		ProtocolType: "consumer", Protocol: "range", Leader: "m9", Generation: 1, Members: []group.MemberMetadata{m, twin, namesake},
+		ProtocolType: "consumer",
+		Protocol:     "range",
+		Leader:       "m9",
+		Generation:   1,
+		Members:      []group.MemberMetadata{m, twin, namesake},
 	})})
 	require.NoError(t, err)
 	require.Len(t, g.Members(), 1)

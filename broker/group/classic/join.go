@@ -97,9 +97,13 @@ func (g *Group) joinWithoutMemberID(ev *eventEffects, req group.JoinRequest) {
 
 func (g *Group) addNewMember(ev *eventEffects, id string, req group.JoinRequest) {
 	m := &member{
-		id: id, instance: req.InstanceID, client: req.Client,
-		rebalanceTimeout: req.RebalanceTimeout, sessionTimeout: req.SessionTimeout,
-		protocols: req.Protocols, isNew: true,
+		id:               id,
+		instance:         req.InstanceID,
+		client:           req.Client,
+		rebalanceTimeout: req.RebalanceTimeout,
+		sessionTimeout:   req.SessionTimeout,
+		protocols:        req.Protocols,
+		isNew:            true,
 	}
 	if g.state == group.PreparingRebalance && g.previous == group.Empty {
 		g.newMember = true
@@ -137,8 +141,11 @@ func (g *Group) rejoin(ev *eventEffects, req group.JoinRequest) {
 // joinResponse builds m's JoinGroup response for the current generation.
 func (g *Group) joinResponse(m *member) *group.JoinResponse {
 	r := &group.JoinResponse{
-		MemberID: m.id, Generation: g.generation,
-		ProtocolType: g.protocolType, Protocol: g.protocol, Leader: g.leader,
+		MemberID:     m.id,
+		Generation:   g.generation,
+		ProtocolType: g.protocolType,
+		Protocol:     g.protocol,
+		Leader:       g.leader,
 	}
 	if m.id == g.leader {
 		for _, o := range g.members {

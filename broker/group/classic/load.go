@@ -10,14 +10,21 @@ import (
 // Record encodes the group's metadata record. The group must be Stable or Empty.
 func (g *Group) Record() group.Record {
 	m := group.Metadata{
-		ProtocolType: g.protocolType, Generation: g.generation,
-		Protocol: g.protocol, Leader: g.leader, StateTime: g.stateTime,
+		ProtocolType: g.protocolType,
+		Generation:   g.generation,
+		Protocol:     g.protocol,
+		Leader:       g.leader,
+		StateTime:    g.stateTime,
 	}
 	for _, o := range g.members {
 		m.Members = append(m.Members, group.MemberMetadata{
-			MemberID: o.id, InstanceID: o.instance, Client: o.client,
-			RebalanceTimeout: o.rebalanceTimeout, SessionTimeout: o.sessionTimeout,
-			Subscription: o.metadata(g.protocol), Assignment: o.assignment,
+			MemberID:         o.id,
+			InstanceID:       o.instance,
+			Client:           o.client,
+			RebalanceTimeout: o.rebalanceTimeout,
+			SessionTimeout:   o.sessionTimeout,
+			Subscription:     o.metadata(g.protocol),
+			Assignment:       o.assignment,
 		})
 	}
 	return group.MetadataRecord(g.id, m)
@@ -55,10 +62,13 @@ func (g *Group) restore(now time.Time, metadata group.Metadata) {
 			continue
 		}
 		m := &member{
-			id: o.MemberID, instance: o.InstanceID, client: o.Client,
-			rebalanceTimeout: o.RebalanceTimeout, sessionTimeout: o.SessionTimeout,
-			protocols:  []group.Protocol{{Name: metadata.Protocol, Metadata: o.Subscription}},
-			assignment: o.Assignment,
+			id:               o.MemberID,
+			instance:         o.InstanceID,
+			client:           o.Client,
+			rebalanceTimeout: o.RebalanceTimeout,
+			sessionTimeout:   o.SessionTimeout,
+			protocols:        []group.Protocol{{Name: metadata.Protocol, Metadata: o.Subscription}},
+			assignment:       o.Assignment,
 		}
 		g.add(m, metadata.ProtocolType)
 		g.renewSession(now, m, m.sessionTimeout)

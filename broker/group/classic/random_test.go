@@ -69,10 +69,14 @@ func (s *storm) generation() int32 {
 
 func (s *storm) join() group.Effects {
 	req := group.JoinRequest{
-		Token: s.ask(), MemberID: s.id(), NewMemberID: fmt.Sprintf("m%d", s.token),
-		RequireMemberID: s.pick(2) == 0, CanSkipAssignment: s.pick(2) == 0,
-		ProtocolType: group.ConsumerProtocol, SessionTimeout: time.Duration(1+s.pick(62)) * time.Second,
-		RebalanceTimeout: time.Duration(s.pick(40)) * time.Second,
+		Token:             s.ask(),
+		MemberID:          s.id(),
+		NewMemberID:       fmt.Sprintf("m%d", s.token),
+		RequireMemberID:   s.pick(2) == 0,
+		CanSkipAssignment: s.pick(2) == 0,
+		ProtocolType:      group.ConsumerProtocol,
+		SessionTimeout:    time.Duration(1+s.pick(62)) * time.Second,
+		RebalanceTimeout:  time.Duration(s.pick(40)) * time.Second,
 	}
 	if s.pick(3) == 0 {
 		req.MemberID = ""

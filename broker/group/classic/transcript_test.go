@@ -114,8 +114,11 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 
 func (s *script) start(d *datadriven.TestData) {
 	s.cfg = Config{
-		InitialRebalanceDelay: 3 * time.Second, MinSessionTimeout: 6 * time.Second, MaxSessionTimeout: 30 * time.Minute,
-		MaxSize: 1<<31 - 1, Offsets: group.OffsetConfig{MetadataMax: 4096, Retention: 24 * time.Hour},
+		InitialRebalanceDelay: 3 * time.Second,
+		MinSessionTimeout:     6 * time.Second,
+		MaxSessionTimeout:     30 * time.Minute,
+		MaxSize:               1<<31 - 1,
+		Offsets:               group.OffsetConfig{MetadataMax: 4096, Retention: 24 * time.Hour},
 	}
 	s.config(d)
 	s.ids, s.tokens, s.records = 0, nil, nil
@@ -255,9 +258,13 @@ func (s *script) command(d *datadriven.TestData) group.Effects {
 
 func (s *script) join(d *datadriven.TestData) group.Effects {
 	req := group.JoinRequest{
-		Token: s.token(d), RequireMemberID: d.HasArg("requireid"), CanSkipAssignment: d.HasArg("skip"),
-		Client: group.Client{ID: "client", Host: "/10.0.0.1"}, ProtocolType: group.ConsumerProtocol,
-		SessionTimeout: 10 * time.Second, RebalanceTimeout: time.Minute,
+		Token:             s.token(d),
+		RequireMemberID:   d.HasArg("requireid"),
+		CanSkipAssignment: d.HasArg("skip"),
+		Client:            group.Client{ID: "client", Host: "/10.0.0.1"},
+		ProtocolType:      group.ConsumerProtocol,
+		SessionTimeout:    10 * time.Second,
+		RebalanceTimeout:  time.Minute,
 	}
 	d.MaybeScanArgs(s.t, "id", &req.MemberID)
 	d.MaybeScanArgs(s.t, "instance", &req.InstanceID)

@@ -23,7 +23,10 @@ func large(b *testing.B, members int) (*Group, Env, time.Time) {
 	g, now := New("g"), time.UnixMilli(1)
 	for i := range members {
 		fx := g.Heartbeat(now, env, group.ConsumerHeartbeatRequest{
-			MemberID: fmt.Sprintf("m%04d", i), SubscribedTopics: names, Owned: []group.TopicPartitions{}, RebalanceTimeout: time.Minute,
+			MemberID:         fmt.Sprintf("m%04d", i),
+			SubscribedTopics: names,
+			Owned:            []group.TopicPartitions{},
+			RebalanceTimeout: time.Minute,
 		})
 		require.NoError(b, fx.Replies[0].Err)
 	}

@@ -86,7 +86,10 @@ func (g *groupUpdate) join(id string, req group.JoinRequest) (group.JoinResponse
 // joinResponse builds a classic member's JoinGroup response. It names no leader, because the broker assigns.
 func (m *member) joinResponse() group.JoinResponse {
 	return group.JoinResponse{
-		MemberID: m.ID, Generation: m.Epoch, ProtocolType: group.ConsumerProtocol, Protocol: m.classic.protocols[0].Name,
+		MemberID:     m.ID,
+		Generation:   m.Epoch,
+		ProtocolType: group.ConsumerProtocol,
+		Protocol:     m.classic.protocols[0].Name,
 	}
 }
 

@@ -46,10 +46,16 @@ func (g *Group) Describe(env Env) Description {
 		has.AddAll(m.Assigned)
 		has.AddAll(m.Revoking)
 		d.Members = append(d.Members, MemberDescription{
-			MemberID: id, InstanceID: m.instanceID(), RackID: stringOrEmpty(m.rack), Epoch: m.Epoch,
+			MemberID:         id,
+			InstanceID:       m.instanceID(),
+			RackID:           stringOrEmpty(m.rack),
+			Epoch:            m.Epoch,
 			Client:           group.Client{ID: m.clientID, Host: m.clientHost},
-			SubscribedTopics: slices.Clone(m.topics), SubscribedRegex: m.subscribedRegex(),
-			Assigned: roster.WithTopicNames(env.Topics, has.Assignment()), Target: roster.WithTopicNames(env.Topics, g.Targets[id]), Classic: m.speaksClassic(),
+			SubscribedTopics: slices.Clone(m.topics),
+			SubscribedRegex:  m.subscribedRegex(),
+			Assigned:         roster.WithTopicNames(env.Topics, has.Assignment()),
+			Target:           roster.WithTopicNames(env.Topics, g.Targets[id]),
+			Classic:          m.speaksClassic(),
 		})
 	}
 	return d

@@ -15,7 +15,9 @@ func TestReadEmbedded(t *testing.T) {
 	w.set("a", 3, nil)
 	a, _ := w.Topic("a")
 	said := kmsg.ConsumerMemberMetadata{
-		Topics: []string{"b", "a", "b"}, Rack: ptr("r"), Generation: 7,
+		Topics:          []string{"b", "a", "b"},
+		Rack:            ptr("r"),
+		Generation:      7,
 		OwnedPartitions: []kmsg.ConsumerMemberMetadataOwnedPartition{{Topic: "a", Partitions: []int32{1}}, {Topic: "gone", Partitions: []int32{0}}},
 	}
 	for version := range int16(5) {

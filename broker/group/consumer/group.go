@@ -56,8 +56,13 @@ func (c memberCounts) add(key string, n int) {
 // New makes a group that has no record yet.
 func New(id string) *Group {
 	return &Group{
-		Roster: roster.New(id, recordTypes, newMember), regexes: map[string]resolvedRegexValue{},
-		byName: memberCounts{}, byRegex: memberCounts{}, regexMembers: memberCounts{}, assignors: memberCounts{}, classicProtocols: memberCounts{},
+		Roster:           roster.New(id, recordTypes, newMember),
+		regexes:          map[string]resolvedRegexValue{},
+		byName:           memberCounts{},
+		byRegex:          memberCounts{},
+		regexMembers:     memberCounts{},
+		assignors:        memberCounts{},
+		classicProtocols: memberCounts{},
 	}
 }
 

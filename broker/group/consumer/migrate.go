@@ -79,9 +79,14 @@ func (g *groupUpdate) importClassicMembers(old *classic.Group) error {
 			return fmt.Errorf("%w: member %q: %v", group.ErrGroupIDNotFound, m.MemberID, err)
 		}
 		about := memberValue{
-			instance: nilIfEmpty(m.InstanceID), rack: said.rack, clientID: m.Client.ID, clientHost: m.Client.Host,
-			topics: said.topics, regex: new(string), rebalanceTimeout: m.RebalanceTimeout,
-			classic: &classicMember{sessionTimeout: m.SessionTimeout, protocols: m.Protocols},
+			instance:         nilIfEmpty(m.InstanceID),
+			rack:             said.rack,
+			clientID:         m.Client.ID,
+			clientHost:       m.Client.Host,
+			topics:           said.topics,
+			regex:            new(string),
+			rebalanceTimeout: m.RebalanceTimeout,
+			classic:          &classicMember{sessionTimeout: m.SessionTimeout, protocols: m.Protocols},
 		}
 		g.putRecord(recordMemberMetadata, m.MemberID, about.clone())
 	}
@@ -92,7 +97,10 @@ func (g *groupUpdate) importClassicMembers(old *classic.Group) error {
 	g.putRecord(recordTargetAssignmentMetadata, "", targetAssignmentMetadataValue{Epoch: generation})
 	for i, m := range members {
 		g.putRecord(recordCurrentAssignment, m.MemberID, currentAssignmentValue{
-			Epoch: generation, Previous: generation, Assigned: assignedAtEpoch(assigned[i], generation), Revoking: partitionEpochs{},
+			Epoch:    generation,
+			Previous: generation,
+			Assigned: assignedAtEpoch(assigned[i], generation),
+			Revoking: partitionEpochs{},
 		})
 		g.Members[m.MemberID].Session = g.ArmDeadline(g.now.Add(m.SessionTimeout))
 	}
@@ -121,8 +129,12 @@ func (g *groupUpdate) downgrade(leaving []*member, rebalance bool) error {
 			continue
 		}
 		members = append(members, classic.Member{
-			MemberID: id, InstanceID: m.instanceID(), Client: group.Client{ID: m.clientID, Host: m.clientHost},
-			RebalanceTimeout: max(m.rebalanceTimeout, 0), SessionTimeout: m.classic.sessionTimeout, Protocols: m.classic.protocols,
+			MemberID:         id,
+			InstanceID:       m.instanceID(),
+			Client:           group.Client{ID: m.clientID, Host: m.clientHost},
+			RebalanceTimeout: max(m.rebalanceTimeout, 0),
+			SessionTimeout:   m.classic.sessionTimeout,
+			Protocols:        m.classic.protocols,
 		})
 	}
 	to, err := classic.DowngradeFromConsumerGroup(g.Config.Classic, g.ID(), g.now, g.Epoch, members, func(m classic.Member, protocol string) ([]byte, error) {

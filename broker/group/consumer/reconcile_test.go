@@ -80,7 +80,12 @@ func (s *scene) heartbeat(c *client, lost bool) {
 	}
 	s.token++
 	req := group.ConsumerHeartbeatRequest{
-		Token: s.token, MemberID: c.id, InstanceID: c.instance, MemberEpoch: c.epoch, RebalanceTimeout: -1, Owned: []group.TopicPartitions{},
+		Token:            s.token,
+		MemberID:         c.id,
+		InstanceID:       c.instance,
+		MemberEpoch:      c.epoch,
+		RebalanceTimeout: -1,
+		Owned:            []group.TopicPartitions{},
 	}
 	if len(c.releasing) > 0 && rapid.Bool().Draw(s.t, "released") {
 		c.releasing = nil
@@ -152,8 +157,11 @@ func (s *scene) beat(c *client) {
 		said.OwnedPartitions = append(said.OwnedPartitions, kmsg.ConsumerMemberMetadataOwnedPartition{Topic: nameOf(topic), Partitions: list})
 	}
 	fx := s.group.Join(s.now, s.env, group.JoinRequest{
-		MemberID: c.id, ProtocolType: group.ConsumerProtocol, SessionTimeout: 45 * time.Second, RebalanceTimeout: time.Minute,
-		Protocols: []group.Protocol{{Name: "cooperative-sticky", Metadata: said.AppendTo(nil)}},
+		MemberID:         c.id,
+		ProtocolType:     group.ConsumerProtocol,
+		SessionTimeout:   45 * time.Second,
+		RebalanceTimeout: time.Minute,
+		Protocols:        []group.Protocol{{Name: "cooperative-sticky", Metadata: said.AppendTo(nil)}},
 	})
 	s.view.add(s.t, fx.Records)
 	c.joins = true
@@ -354,7 +362,12 @@ func TestMembersReachTheirTargets(t *testing.T) {
 		c.AssignmentInterval = rapid.SampledFrom([]time.Duration{0, time.Second, 15 * time.Second}).Draw(t, "interval")
 		c.RegexRefreshInterval = 30 * time.Second
 		s := &scene{
-			t: t, now: time.UnixMilli(1_000_000), topics: w, env: Env{Config: c, Topics: w}, group: New("g"), view: view{},
+			t:       t,
+			now:     time.UnixMilli(1_000_000),
+			topics:  w,
+			env:     Env{Config: c, Topics: w},
+			group:   New("g"),
+			view:    view{},
 			clients: map[string]*client{},
 		}
 		for range rapid.IntRange(5, 60).Draw(t, "steps") {
@@ -400,7 +413,10 @@ func (s *scene) migrate() {
 	}
 	require.Equal(s.t, stay, ids)
 	g, fx := UpgradeFromClassic(s.now, s.env, loaded, group.ConsumerHeartbeatRequest{
-		MemberID: "new", SubscribedTopics: []string{"a"}, Owned: []group.TopicPartitions{}, RebalanceTimeout: time.Minute,
+		MemberID:         "new",
+		SubscribedTopics: []string{"a"},
+		Owned:            []group.TopicPartitions{},
+		RebalanceTimeout: time.Minute,
 	})
 	require.NotNil(s.t, g)
 	s.view.add(s.t, fx.Records)

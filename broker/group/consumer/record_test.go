@@ -94,8 +94,13 @@ func TestRecordsComeBack(t *testing.T) {
 		}
 		at := time.UnixMilli(rapid.Int64Range(1, 1<<45).Draw(t, "time"))
 		member := memberValue{
-			instance: maybe("instance"), rack: maybe("rack"), clientID: name.Draw(t, "client"), clientHost: name.Draw(t, "host"),
-			topics: names("topics"), regex: maybe("regex"), assignor: maybe("assignor"),
+			instance:         maybe("instance"),
+			rack:             maybe("rack"),
+			clientID:         name.Draw(t, "client"),
+			clientHost:       name.Draw(t, "host"),
+			topics:           names("topics"),
+			regex:            maybe("regex"),
+			assignor:         maybe("assignor"),
 			rebalanceTimeout: time.Duration(rapid.Int32Min(-1).Draw(t, "timeout")) * time.Millisecond,
 		}
 		if rapid.Bool().Draw(t, "classic") {
@@ -115,8 +120,11 @@ func TestRecordsComeBack(t *testing.T) {
 			recordTargetAssignmentMetadata: targetAssignmentMetadataValue{Epoch: epoch.Draw(t, "epoch"), At: at},
 			recordMemberTargetAssignment:   targetMemberValue{Partitions: target},
 			recordCurrentAssignment: currentAssignmentValue{
-				Epoch: epoch.Draw(t, "epoch"), Previous: epoch.Draw(t, "previous"),
-				State: rapid.SampledFrom([]roster.MemberState{roster.Stable, roster.UnrevokedPartitions, roster.UnreleasedPartitions, roster.Unknown}).Draw(t, "state"), Assigned: hold(), Revoking: hold(),
+				Epoch:    epoch.Draw(t, "epoch"),
+				Previous: epoch.Draw(t, "previous"),
+				State:    rapid.SampledFrom([]roster.MemberState{roster.Stable, roster.UnrevokedPartitions, roster.UnreleasedPartitions, roster.Unknown}).Draw(t, "state"),
+				Assigned: hold(),
+				Revoking: hold(),
 			},
 			recordResolvedRegex: resolvedRegexValue{topics: names("topics"), version: rapid.Int64().Draw(t, "version"), at: at},
 		} {
@@ -229,8 +237,11 @@ func TestUnknownStateBeginsAgain(t *testing.T) {
 	fx := load().Heartbeat(now, env, group.ConsumerHeartbeatRequest{MemberID: "m", MemberEpoch: 3, RebalanceTimeout: -1, Owned: []group.TopicPartitions{}})
 	require.NoError(t, fx.Replies[0].Err)
 	require.Equal(t, &group.ConsumerHeartbeatResponse{
-		MemberID: "m", MemberEpoch: 4, HeartbeatInterval: 5 * time.Second, HasAssignment: true,
-		Assignment: []group.TopicPartitions{{Topic: topic.ID, Partitions: []int32{0}}},
+		MemberID:          "m",
+		MemberEpoch:       4,
+		HeartbeatInterval: 5 * time.Second,
+		HasAssignment:     true,
+		Assignment:        []group.TopicPartitions{{Topic: topic.ID, Partitions: []int32{0}}},
 	}, fx.Replies[0].ConsumerHeartbeat)
 	require.True(t, lastCurrent(fx).Equal(currentAssignmentValue{Epoch: 4, Previous: 4, Assigned: partitionEpochs{topic.ID: {0: 4}}, Revoking: partitionEpochs{}}))
 }
@@ -293,8 +304,11 @@ func TestOddValues(t *testing.T) {
 func TestAJoinIsRecordedAsApacheKafkaDoes(t *testing.T) {
 	w := newWorld()
 	fx := New("gruppe-ä").Heartbeat(time.UnixMilli(1), Env{Config: DefaultConfig(), Topics: w}, group.ConsumerHeartbeatRequest{
-		MemberID: "m", Client: group.Client{ID: "c", Host: "/10.0.0.1"}, SubscribedTopics: []string{"b", "a"}, RebalanceTimeout: 1234 * time.Millisecond,
-		Owned: []group.TopicPartitions{},
+		MemberID:         "m",
+		Client:           group.Client{ID: "c", Host: "/10.0.0.1"},
+		SubscribedTopics: []string{"b", "a"},
+		RebalanceTimeout: 1234 * time.Millisecond,
+		Owned:            []group.TopicPartitions{},
 	})
 	require.NoError(t, fx.Replies[0].Err)
 	require.Contains(t, goldenLines(t, "record"), fmt.Sprintf("member %x %x", fx.Records[0].Key, fx.Records[0].Value))
@@ -317,19 +331,35 @@ func TestRequestsAreNotKept(t *testing.T) {
 	memory = append(memory, metadata)
 	g, now := New("g"), time.UnixMilli(1)
 	v.add(t, g.Heartbeat(now, env, group.ConsumerHeartbeatRequest{
-		MemberID: lend("m"), InstanceID: lend("i"), Client: group.Client{ID: lend("c"), Host: lend("h")}, RackID: lendPtr("r"),
-		SubscribedTopics: []string{lend("a")}, SubscribedRegex: lendPtr("b.*"), Assignor: lendPtr("range"), Owned: []group.TopicPartitions{},
+		MemberID:         lend("m"),
+		InstanceID:       lend("i"),
+		Client:           group.Client{ID: lend("c"), Host: lend("h")},
+		RackID:           lendPtr("r"),
+		SubscribedTopics: []string{lend("a")},
+		SubscribedRegex:  lendPtr("b.*"),
+		Assignor:         lendPtr("range"),
+		Owned:            []group.TopicPartitions{},
 	}).Records)
 	v.add(t, g.Join(now, env, group.JoinRequest{
-		MemberID: lend("n"), Client: group.Client{ID: lend("c"), Host: lend("h")}, ProtocolType: lend("consumer"),
-		SessionTimeout: time.Minute, Protocols: []group.Protocol{{Name: lend("range"), Metadata: metadata}},
+		MemberID:       lend("n"),
+		Client:         group.Client{ID: lend("c"), Host: lend("h")},
+		ProtocolType:   lend("consumer"),
+		SessionTimeout: time.Minute,
+		Protocols:      []group.Protocol{{Name: lend("range"), Metadata: metadata}},
 	}).Records)
 	v.add(t, g.Heartbeat(now, env, group.ConsumerHeartbeatRequest{
-		MemberID: lend("m"), InstanceID: lend("i"), MemberEpoch: group.LeaveStaticEpoch, Client: group.Client{ID: lend("c"), Host: lend("h")}, RebalanceTimeout: -1,
+		MemberID:         lend("m"),
+		InstanceID:       lend("i"),
+		MemberEpoch:      group.LeaveStaticEpoch,
+		Client:           group.Client{ID: lend("c"), Host: lend("h")},
+		RebalanceTimeout: -1,
 	}).Records)
 	v.add(t, g.Heartbeat(now, env, group.ConsumerHeartbeatRequest{
-		MemberID: lend("m2"), InstanceID: lend("i"), Client: group.Client{ID: lend("c"), Host: lend("h")},
-		SubscribedTopics: []string{lend("a")}, Owned: []group.TopicPartitions{},
+		MemberID:         lend("m2"),
+		InstanceID:       lend("i"),
+		Client:           group.Client{ID: lend("c"), Host: lend("h")},
+		SubscribedTopics: []string{lend("a")},
+		Owned:            []group.TopicPartitions{},
 	}).Records)
 	require.Len(t, g.Members, 2)
 	for _, b := range memory {
@@ -359,7 +389,11 @@ func TestDowngradeThatCannotBe(t *testing.T) {
 		v.add(t, fx.Records)
 	}
 	again := g.Join(now, env, group.JoinRequest{
-		NewMemberID: "m2", InstanceID: "i", ProtocolType: group.ConsumerProtocol, SessionTimeout: time.Minute, Protocols: []group.Protocol{{Name: "sticky", Metadata: good}},
+		NewMemberID:    "m2",
+		InstanceID:     "i",
+		ProtocolType:   group.ConsumerProtocol,
+		SessionTimeout: time.Minute,
+		Protocols:      []group.Protocol{{Name: "sticky", Metadata: good}},
 	})
 	require.NoError(t, again.Replies[0].Err)
 	require.Equal(t, "m2", again.Replies[0].Join.MemberID)

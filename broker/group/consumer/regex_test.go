@@ -29,7 +29,10 @@ func TestExpressionsAreBounded(t *testing.T) {
 	} {
 		g := New("g")
 		fx := g.Heartbeat(time.Now(), Env{Config: Config{MaxSize: 10, Assignors: []string{"range"}}}, group.ConsumerHeartbeatRequest{
-			MemberID: "m", RebalanceTimeout: time.Second, SubscribedRegex: &expression, Owned: []group.TopicPartitions{},
+			MemberID:         "m",
+			RebalanceTimeout: time.Second,
+			SubscribedRegex:  &expression,
+			Owned:            []group.TopicPartitions{},
 		})
 		require.ErrorIs(t, fx.Replies[0].Err, group.ErrInvalidRegex, name)
 		require.Less(t, len(fx.Replies[0].Err.Error()), 1000, name)

@@ -220,7 +220,10 @@ func (s *script) deadline() time.Time {
 func (s *script) heartbeat(d *datadriven.TestData) string {
 	s.token++
 	req := group.ConsumerHeartbeatRequest{
-		Token: s.token, MemberID: d.CmdArgs[0].Key, Client: group.Client{ID: "client", Host: "/127.0.0.1"}, RebalanceTimeout: -1,
+		Token:            s.token,
+		MemberID:         d.CmdArgs[0].Key,
+		Client:           group.Client{ID: "client", Host: "/127.0.0.1"},
+		RebalanceTimeout: -1,
 	}
 	if req.MemberID == "none" {
 		req.MemberID = ""
@@ -376,8 +379,13 @@ func (s *script) assigned(b []byte) string {
 func (s *script) join(d *datadriven.TestData) string {
 	s.token++
 	req := group.JoinRequest{
-		Token: s.token, MemberID: d.CmdArgs[0].Key, Client: group.Client{ID: "old", Host: "/127.0.0.1"}, ProtocolType: group.ConsumerProtocol,
-		SessionTimeout: 10 * time.Second, RebalanceTimeout: time.Minute, RequireMemberID: d.HasArg("require-id"),
+		Token:            s.token,
+		MemberID:         d.CmdArgs[0].Key,
+		Client:           group.Client{ID: "old", Host: "/127.0.0.1"},
+		ProtocolType:     group.ConsumerProtocol,
+		SessionTimeout:   10 * time.Second,
+		RebalanceTimeout: time.Minute,
+		RequireMemberID:  d.HasArg("require-id"),
 	}
 	if req.MemberID == "none" {
 		req.MemberID = ""
@@ -487,9 +495,15 @@ func recordText(t testing.TB, r group.Record) string {
 	k, err := group.ParseRecordKey(r.Key)
 	require.NoError(t, err)
 	names := map[recordType]string{
-		recordGroupMetadata: "group", recordPartitionMetadata: "partitions", recordMemberMetadata: "member", recordTargetAssignmentMetadata: "target",
-		recordMemberTargetAssignment: "target of", recordCurrentAssignment: "current", recordResolvedRegex: "regex", group.GroupMetadataRecord: "classic group",
-		group.OffsetCommitRecord: "offset",
+		recordGroupMetadata:            "group",
+		recordPartitionMetadata:        "partitions",
+		recordMemberMetadata:           "member",
+		recordTargetAssignmentMetadata: "target",
+		recordMemberTargetAssignment:   "target of",
+		recordCurrentAssignment:        "current",
+		recordResolvedRegex:            "regex",
+		group.GroupMetadataRecord:      "classic group",
+		group.OffsetCommitRecord:       "offset",
 	}
 	out := "  + " + names[k.Type]
 	if k.Member != "" {

@@ -67,8 +67,10 @@ func assignUniformly(subscribers []subscriber, partitions map[cluster.TopicID]in
 
 func newUniformAssignor(subscribers []subscriber, order []int, partitions map[cluster.TopicID]int32) *uniformAssignor {
 	u := &uniformAssignor{
-		partitions: partitions, readers: map[cluster.TopicID][]int{}, owner: map[cluster.TopicID][]int{},
-		load: make([]int, len(order)),
+		partitions: partitions,
+		readers:    map[cluster.TopicID][]int{},
+		owner:      map[cluster.TopicID][]int{},
+		load:       make([]int, len(order)),
 	}
 	for i, at := range order {
 		s := subscribers[at]

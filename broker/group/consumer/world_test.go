@@ -208,8 +208,11 @@ func DefaultConfig() Config {
 		AssignmentInterval: time.Second, RegexRefreshInterval: 10 * time.Minute,
 		Assignors: Assignors(), Migration: Bidirectional,
 		Classic: classic.Config{
-			InitialRebalanceDelay: 3 * time.Second, MinSessionTimeout: 6 * time.Second, MaxSessionTimeout: 30 * time.Minute,
-			MaxSize: 1<<31 - 1, Offsets: group.OffsetConfig{MetadataMax: 4096, Retention: 7 * 24 * time.Hour},
+			InitialRebalanceDelay: 3 * time.Second,
+			MinSessionTimeout:     6 * time.Second,
+			MaxSessionTimeout:     30 * time.Minute,
+			MaxSize:               1<<31 - 1,
+			Offsets:               group.OffsetConfig{MetadataMax: 4096, Retention: 7 * 24 * time.Hour},
 		},
 	}
 }

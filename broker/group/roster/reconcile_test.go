@@ -38,8 +38,12 @@ func TestOneStepTowardsTheTarget(t *testing.T) {
 		"rejoins from an unknown state":  {from: CurrentAssignment{State: Unknown}, owned: owning(), want: CurrentAssignment{Epoch: 5, Previous: 5, Assigned: held(epochs{1: 5, 2: 5})}},
 	} {
 		got := Reconciler{
-			Target: Assignment{orders: {1, 2}}, Epoch: 5, Owned: c.owned, Prune: c.unsubscribed,
-			Reads: func(cluster.TopicID) bool { return !c.unsubscribed }, Free: func(cluster.TopicID, int32) bool { return !c.taken },
+			Target: Assignment{orders: {1, 2}},
+			Epoch:  5,
+			Owned:  c.owned,
+			Prune:  c.unsubscribed,
+			Reads:  func(cluster.TopicID) bool { return !c.unsubscribed },
+			Free:   func(cluster.TopicID, int32) bool { return !c.taken },
 		}.NextAssignment(c.from)
 		assert.True(t, c.want.Equal(got), "%s: want %+v, got %+v", name, c.want, got)
 	}

@@ -59,9 +59,16 @@ type Roster[M MemberPointer] struct {
 // New returns the roster of a group that has no record yet. newMember must initialize the embedded Member with NewMember.
 func New[M MemberPointer](id string, types RecordTypes, newMember func(id string) M) Roster[M] {
 	return Roster[M]{
-		id: id, types: types, newMember: newMember, Epoch: FirstEpoch, Target: Target{Epoch: FirstEpoch}, checkedVersion: -1,
-		Members: map[string]M{}, Targets: map[string]Assignment{},
-		Instances: map[string]string{}, Holders: map[cluster.TopicID]map[int32]string{},
+		id:             id,
+		types:          types,
+		newMember:      newMember,
+		Epoch:          FirstEpoch,
+		Target:         Target{Epoch: FirstEpoch},
+		checkedVersion: -1,
+		Members:        map[string]M{},
+		Targets:        map[string]Assignment{},
+		Instances:      map[string]string{},
+		Holders:        map[cluster.TopicID]map[int32]string{},
 	}
 }
 
@@ -243,7 +250,11 @@ func (r *Roster[M]) Reconcile(put PutRecord, groupMember M, owned []group.TopicP
 		return false
 	}
 	next := Reconciler{
-		Target: r.Targets[m.ID], Epoch: r.Target.Epoch, Owned: owned, Prune: prune, Reads: subscribesTo,
+		Target: r.Targets[m.ID],
+		Epoch:  r.Target.Epoch,
+		Owned:  owned,
+		Prune:  prune,
+		Reads:  subscribesTo,
 		Free: func(topic cluster.TopicID, p int32) bool {
 			by := r.Holders[topic][p]
 			return by == "" || by == m.ID

@@ -189,8 +189,12 @@ func (g *Group) Describe(topics roster.Topics) Description {
 	for _, id := range g.MemberIDs() {
 		m := g.Members[id]
 		d.Members = append(d.Members, MemberDescription{
-			MemberID: id, RackID: m.rack, Epoch: m.Epoch, Client: m.client,
-			SubscribedTopics: slices.Clone(m.topics), Assigned: roster.WithTopicNames(topics, m.Assigned.Assignment()),
+			MemberID:         id,
+			RackID:           m.rack,
+			Epoch:            m.Epoch,
+			Client:           m.client,
+			SubscribedTopics: slices.Clone(m.topics),
+			Assigned:         roster.WithTopicNames(topics, m.Assigned.Assignment()),
 		})
 	}
 	return d

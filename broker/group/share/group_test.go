@@ -114,7 +114,10 @@ func TestAMemberThatMissedAResponseGetsItsAssignmentAgain(t *testing.T) {
 
 func joined() []group.Record {
 	return New("g").Heartbeat(start, env, HeartbeatRequest{
-		MemberID: "m", RackID: new("r"), Client: group.Client{ID: "c", Host: "h"}, SubscribedTopics: []string{"1"},
+		MemberID:         "m",
+		RackID:           new("r"),
+		Client:           group.Client{ID: "c", Host: "h"},
+		SubscribedTopics: []string{"1"},
 	}).Records
 }
 

@@ -10,8 +10,11 @@ import (
 )
 
 var recordTypes = roster.RecordTypes{
-	Group: group.ShareGroupMetadataRecord, Member: group.ShareMemberMetadataRecord, Current: group.ShareCurrentAssignmentRecord,
-	Target: group.ShareTargetAssignmentMetadataRecord, TargetMember: group.ShareTargetAssignmentMemberRecord,
+	Group:        group.ShareGroupMetadataRecord,
+	Member:       group.ShareMemberMetadataRecord,
+	Current:      group.ShareCurrentAssignmentRecord,
+	Target:       group.ShareTargetAssignmentMetadataRecord,
+	TargetMember: group.ShareTargetAssignmentMemberRecord,
 }
 
 // memberValue is a member's metadata and subscription.

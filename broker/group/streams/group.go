@@ -60,9 +60,13 @@ type member struct {
 
 // New makes a group that has no record yet.
 func New(id string) *Group {
-	return &Group{validatedEpoch: topologyNotValidated, layoutVersion: -1, Roster: roster.New(id, recordTypes, func(id string) *member {
-		return &member{Member: roster.NewMember(id)}
-	})}
+	return &Group{
+		validatedEpoch: topologyNotValidated,
+		layoutVersion:  -1,
+		Roster: roster.New(id, recordTypes, func(id string) *member {
+			return &member{Member: roster.NewMember(id)}
+		}),
+	}
 }
 
 // Load rebuilds a group from its records: the latest of each key, in any order. Every member gets a
@@ -190,9 +194,19 @@ func (g *Group) Describe(topics roster.Topics) Description {
 	for _, id := range g.MemberIDs() {
 		m := g.Members[id]
 		d.Members = append(d.Members, MemberDescription{
-			MemberID: id, InstanceID: m.memberValue.instance, RackID: m.rack, Epoch: m.Epoch, TopologyEpoch: m.topologyEpoch, Client: m.client,
-			ProcessID: m.process, Endpoint: m.endpoint, Tags: m.tags, Offsets: m.offsets, EndOffsets: m.endOffsets,
-			Assigned: g.names.partitionsToTasks(m.Assigned.Assignment()), Target: g.names.partitionsToTasks(g.Targets[id]),
+			MemberID:      id,
+			InstanceID:    m.memberValue.instance,
+			RackID:        m.rack,
+			Epoch:         m.Epoch,
+			TopologyEpoch: m.topologyEpoch,
+			Client:        m.client,
+			ProcessID:     m.process,
+			Endpoint:      m.endpoint,
+			Tags:          m.tags,
+			Offsets:       m.offsets,
+			EndOffsets:    m.endOffsets,
+			Assigned:      g.names.partitionsToTasks(m.Assigned.Assignment()),
+			Target:        g.names.partitionsToTasks(g.Targets[id]),
 		})
 	}
 	return d

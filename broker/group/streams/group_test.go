@@ -30,7 +30,10 @@ type world struct {
 
 func newWorld(t *testing.T) *world {
 	return &world{
-		t: t, g: New("g"), now: time.UnixMilli(1_700_000_000_000), log: map[string][]byte{},
+		t:      t,
+		g:      New("g"),
+		now:    time.UnixMilli(1_700_000_000_000),
+		log:    map[string][]byte{},
 		config: Config{MaxSize: 100, SessionTimeout: 45 * time.Second, Standbys: 1},
 		topics: counts{"orders": 2, "users": 4, "by-user": 4, "store": 4},
 	}

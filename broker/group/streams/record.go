@@ -11,8 +11,11 @@ import (
 )
 
 var recordTypes = roster.RecordTypes{
-	Group: group.StreamsGroupMetadataRecord, Member: group.StreamsMemberMetadataRecord, Current: group.StreamsCurrentAssignmentRecord,
-	Target: group.StreamsTargetAssignmentMetadataRecord, TargetMember: group.StreamsTargetAssignmentMemberRecord,
+	Group:        group.StreamsGroupMetadataRecord,
+	Member:       group.StreamsMemberMetadataRecord,
+	Current:      group.StreamsCurrentAssignmentRecord,
+	Target:       group.StreamsTargetAssignmentMetadataRecord,
+	TargetMember: group.StreamsTargetAssignmentMemberRecord,
 }
 
 // topologyNotValidated is stored as the validated topology epoch while topics are missing or wrongly partitioned.
@@ -102,8 +105,12 @@ func (v memberValue) Encode() []byte {
 
 func readMember(r *roster.Reader) memberValue {
 	v := memberValue{
-		instance: r.CompactNullableString(), rack: r.CompactNullableString(), client: group.Client{ID: r.CompactString(), Host: r.CompactString()},
-		rebalanceTimeout: roster.FromMillis(r.Int32()), topologyEpoch: r.Int32(), process: r.CompactString(),
+		instance:         r.CompactNullableString(),
+		rack:             r.CompactNullableString(),
+		client:           group.Client{ID: r.CompactString(), Host: r.CompactString()},
+		rebalanceTimeout: roster.FromMillis(r.Int32()),
+		topologyEpoch:    r.Int32(),
+		process:          r.CompactString(),
 	}
 	if r.Int8() >= 0 {
 		v.endpoint = &Endpoint{r.CompactString(), r.Uint16()}
@@ -149,8 +156,12 @@ func readTopology(r *roster.Reader) Topology {
 		sources := readValues(r, r.CompactString)
 		_ = r.Names()
 		return Subtopology{
-			ID: id, Sources: sources, Changelogs: readStructs(r, topic), Sinks: readValues(r, r.CompactString),
-			Repartitions: readStructs(r, topic), Copartitions: readStructs(r, copartition),
+			ID:           id,
+			Sources:      sources,
+			Changelogs:   readStructs(r, topic),
+			Sinks:        readValues(r, r.CompactString),
+			Repartitions: readStructs(r, topic),
+			Copartitions: readStructs(r, copartition),
 		}
 	})}
 	r.Tags(nil)

@@ -19,7 +19,9 @@ func joined() Topology {
 	return Topology{Subtopologies: []Subtopology{
 		{ID: "0", Sources: []string{"orders"}, Sinks: []string{"by-user"}},
 		{
-			ID: "1", Sources: []string{"users"}, Repartitions: []InternalTopic{{Name: "by-user"}},
+			ID:           "1",
+			Sources:      []string{"users"},
+			Repartitions: []InternalTopic{{Name: "by-user"}},
 			Changelogs:   []InternalTopic{{Name: "store", Replication: 3, Configs: []KeyValue{{"cleanup.policy", "compact"}}}},
 			Copartitions: []Copartition{{Sources: []int16{0}, Repartitions: []int16{0}}},
 		},

@@ -117,8 +117,15 @@ func (f *Fetchers) States(name string) (states []mirror.PartitionState) {
 			return
 		}
 		s := mirror.PartitionState{
-			Mirror: t.Mirror(), Topic: t.Name, Partition: id.Partition, SourceEnd: cluster.NoOffset, Lag: -1, LagSeconds: -1,
-			LogStart: log.LogStartOffset(), HighWatermark: log.HighWatermark(), LogEnd: log.LogEndOffset(),
+			Mirror:        t.Mirror(),
+			Topic:         t.Name,
+			Partition:     id.Partition,
+			SourceEnd:     cluster.NoOffset,
+			Lag:           -1,
+			LagSeconds:    -1,
+			LogStart:      log.LogStartOffset(),
+			HighWatermark: log.HighWatermark(),
+			LogEnd:        log.LogEndOffset(),
 		}
 		for _, txn := range log.OpenTxns() {
 			s.OpenTxns = append(s.OpenTxns, mirror.OpenTxn{ProducerID: txn.ProducerID &^ producerstate.MirroredBit, First: txn.First, Since: txn.Since})

@@ -68,8 +68,14 @@ type fetchLoop struct {
 
 func newFetchLoop(m *mirrorFetcher, client sourceClient, key loopKey) *fetchLoop {
 	l := &fetchLoop{
-		m: m, client: client, key: key, joinSlots: semaphore.NewWeighted(maxJoining), wake: make(chan struct{}, 1),
-		session: newSession(), paused: map[*copier]time.Time{}, responseBytes: minResponseBytes,
+		m:             m,
+		client:        client,
+		key:           key,
+		joinSlots:     semaphore.NewWeighted(maxJoining),
+		wake:          make(chan struct{}, 1),
+		session:       newSession(),
+		paused:        map[*copier]time.Time{},
+		responseBytes: minResponseBytes,
 	}
 	l.ctx, l.end = context.WithCancelCause(m.ctx)
 	m.wg.Go(l.run)

@@ -52,8 +52,14 @@ func (c *copier) markerIsKept(txn producerstate.OpenTxn) bool {
 		syncedAt = own
 	}
 	q := mirror.MarkerQuestion{
-		LastBatch: txn.Last, LogEnd: c.log.LogEndOffset(), Served: c.served, Broker: c.leader.broker, Epoch: c.leader.epoch,
-		Cleaner: c.cleaner, DeleteRetention: settings.DeleteRetention, SyncedAt: syncedAt,
+		LastBatch:       txn.Last,
+		LogEnd:          c.log.LogEndOffset(),
+		Served:          c.served,
+		Broker:          c.leader.broker,
+		Epoch:           c.leader.epoch,
+		Cleaner:         c.cleaner,
+		DeleteRetention: settings.DeleteRetention,
+		SyncedAt:        syncedAt,
 	}
 	if b := c.lastBatches[txn.ProducerID]; b.last == txn.Last {
 		q.AskedAt = b.askedAt
@@ -91,8 +97,12 @@ func (c *copier) noteSourceLeader(a answer, asked time.Time) {
 		return
 	}
 	c.served = &request.SourceLeader{
-		Broker: c.leader.broker, Epoch: c.leader.epoch, From: a.From,
-		SinceMs: asked.UnixMilli(), End: a.highWatermark, Tiered: c.cleaner.Tiered,
+		Broker:  c.leader.broker,
+		Epoch:   c.leader.epoch,
+		From:    a.From,
+		SinceMs: asked.UnixMilli(),
+		End:     a.highWatermark,
+		Tiered:  c.cleaner.Tiered,
 	}
 	c.m.leaderNotes.add(c.id, leaderNote{c.log, *c.served})
 }

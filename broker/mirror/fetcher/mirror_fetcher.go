@@ -72,11 +72,17 @@ type mirrorFetcher struct {
 
 func newMirrorFetcher(ctx context.Context, wg *sync.WaitGroup, name string, h host, logger *slog.Logger) *mirrorFetcher {
 	m := &mirrorFetcher{
-		name: name, host: h, logger: logger.With("mirror", name), wg: wg, needsLeaders: make(chan struct{}, 1),
-		localReads: semaphore.NewWeighted(maxJoining), remoteReads: semaphore.NewWeighted(maxJoining),
-		comparisons: semaphore.NewWeighted(maxComparisons),
-		leaderNotes: leaderNotes{added: make(chan struct{}, 1), pending: map[cluster.TopicPartition]leaderNote{}},
-		copiers:     map[cluster.TopicPartition]*copier{}, loops: map[loopKey]*fetchLoop{},
+		name:         name,
+		host:         h,
+		logger:       logger.With("mirror", name),
+		wg:           wg,
+		needsLeaders: make(chan struct{}, 1),
+		localReads:   semaphore.NewWeighted(maxJoining),
+		remoteReads:  semaphore.NewWeighted(maxJoining),
+		comparisons:  semaphore.NewWeighted(maxComparisons),
+		leaderNotes:  leaderNotes{added: make(chan struct{}, 1), pending: map[cluster.TopicPartition]leaderNote{}},
+		copiers:      map[cluster.TopicPartition]*copier{},
+		loops:        map[loopKey]*fetchLoop{},
 	}
 	m.ctx, m.cancel = context.WithCancel(ctx)
 	m.leaders.Store(&leaderTable{replaced: make(chan struct{})})

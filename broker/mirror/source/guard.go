@@ -27,7 +27,9 @@ var ErrResponseTooLarge = errors.New("the source's response is too large")
 
 // responseShapes lists the only APIs that are sent to a source. None of them writes (mirror M9).
 var responseShapes = map[kmsg.Key]wire.Shape{
-	kmsg.ApiVersions: nil, kmsg.SASLHandshake: nil, kmsg.SASLAuthenticate: nil,
+	kmsg.ApiVersions:      nil,
+	kmsg.SASLHandshake:    nil,
+	kmsg.SASLAuthenticate: nil,
 
 	kmsg.Fetch:       wire.ParseShape("i32@1 i16@7 i32@7 [ str@0-12 uuid@13 [ i32 i16 i64 i64@4 i64@5 [ i64 i64 ]@4 i32@11 bytes? ] ]"),
 	kmsg.ListOffsets: wire.ParseShape("i32@2 [ str [ i32 i16 ( i64 )@0-0 i64@1 i64@1 i32@4 ] ]"),

@@ -92,13 +92,21 @@ func newTestPool(t *testing.T, brokers map[string]fakeBroker) (*Pool, *atomic.Po
 func TestCheckNamesTheCause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, _ := newTestPool(t, map[string]fakeBroker{
-			"a": {clusterID: "A", advertises: "a"}, "b": {clusterID: "B", advertises: "a"}, "own": {clusterID: "own"}, "frozen": {silent: true},
-			"firewalled": {clusterID: "A", advertises: "dropped"}, "nameless": {clusterID: "A"}, "odd": {clusterID: "\x1b"},
+			"a":          {clusterID: "A", advertises: "a"},
+			"b":          {clusterID: "B", advertises: "a"},
+			"own":        {clusterID: "own"},
+			"frozen":     {silent: true},
+			"firewalled": {clusterID: "A", advertises: "dropped"},
+			"nameless":   {clusterID: "A"},
+			"odd":        {clusterID: "\x1b"},
 		})
 		at := func(hosts ...string) Settings { return Settings{Bootstrap: hosts} }
 		with := func(key, value string) Settings {
 			return Settings{Bootstrap: []string{"down", "a"}, Properties: map[string]string{
-				"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN", "sasl.username": "ann", key: value,
+				"security.protocol": "SASL_PLAINTEXT",
+				"sasl.mechanism":    "PLAIN",
+				"sasl.username":     "ann",
+				key:                 value,
 			}}
 		}
 		id, err := p.Check(t.Context(), at("down", "frozen", "a:9092"))

@@ -116,7 +116,12 @@ func (r Rights) May(op access.Operation, resource access.ResourceType, name stri
 	if !d.Allowed {
 		a.missing.add(q)
 		a.audit.Denied(r.Caller, audit.Denial{
-			API: r.API, Operation: op.String(), Resource: resource.String(), Name: name, Reason: d.Reason(), ReportOnly: a.reportOnly,
+			API:        r.API,
+			Operation:  op.String(),
+			Resource:   resource.String(),
+			Name:       name,
+			Reason:     d.Reason(),
+			ReportOnly: a.reportOnly,
 		})
 	}
 	return d.Allowed || a.reportOnly

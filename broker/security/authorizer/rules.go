@@ -117,7 +117,11 @@ func (r *Rules) patterns(q Question) iter.Seq[access.Filter] {
 	return func(yield func(access.Filter) bool) {
 		of := func(pattern access.PatternType, name string) bool {
 			return yield(access.Filter{AnyHost: true, ACL: access.ACL{
-				Resource: q.Resource, Pattern: pattern, Name: name, Operation: access.AnyOperation, Permission: access.AnyPermission,
+				Resource:   q.Resource,
+				Pattern:    pattern,
+				Name:       name,
+				Operation:  access.AnyOperation,
+				Permission: access.AnyPermission,
 			}})
 		}
 		if !of(access.Literal, q.Name) || !of(access.Literal, access.Wildcard) {

@@ -41,7 +41,9 @@ var librdkafkaFiles = map[string]string{"ssl.key.location": "ssl.keystore.key", 
 
 // jaasOptions are the keys that override an option of the JAAS line.
 var jaasOptions = map[string]string{
-	"sasl.username": "username", "sasl.password": "password", "sasl.oauthbearer.scope": "scope",
+	"sasl.username":          "username",
+	"sasl.password":          "password",
+	"sasl.oauthbearer.scope": "scope",
 	"sasl.oauthbearer.client.credentials.client.id":     "clientId",
 	"sasl.oauthbearer.client.credentials.client.secret": "clientSecret",
 }

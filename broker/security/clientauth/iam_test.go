@@ -12,7 +12,9 @@ const iamClasses = "software.amazon.msk.auth.iam."
 
 func iamSettings(key, value string) map[string]string {
 	settings := map[string]string{
-		"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "AWS_MSK_IAM", "sasl.jaas.config": iamClasses + "IAMLoginModule required;",
+		"security.protocol":                  "SASL_PLAINTEXT",
+		"sasl.mechanism":                     "AWS_MSK_IAM",
+		"sasl.jaas.config":                   iamClasses + "IAMLoginModule required;",
 		"sasl.client.callback.handler.class": iamClasses + "IAMClientCallbackHandler",
 	}
 	settings[key] = value

@@ -19,8 +19,13 @@ func TestInlineSettingsNeedNoFile(t *testing.T) {
 	require.NoError(t, os.WriteFile(file, pair.KeyStore(), 0o600))
 	const secret = "a\"b\\n ${env:HOME}\r"
 	given := map[string]string{
-		"security.protocol": "SASL_SSL", "sasl.mechanism": "PLAIN", "ssl.endpoint.identification.algorithm": "none",
-		"ssl.key.location": file, "ssl.certificate.location": file, "ssl.ca.location": "probe", "ssl.keystore.password": "unused",
+		"security.protocol":                       "SASL_SSL",
+		"sasl.mechanism":                          "PLAIN",
+		"ssl.endpoint.identification.algorithm":   "none",
+		"ssl.key.location":                        file,
+		"ssl.certificate.location":                file,
+		"ssl.ca.location":                         "probe",
+		"ssl.keystore.password":                   "unused",
 		"schema.registry.ssl.truststore.location": file,
 		"sasl.jaas.config":                        fmt.Sprintf("m required username=ann password=%q ssl.truststore.location=%q;", secret, file),
 	}
@@ -39,7 +44,11 @@ func TestInlineSettingsNeedNoFile(t *testing.T) {
 	require.Equal(t, map[string]string{"username": "ann", "password": secret, "ssl.truststore.certificates": certificate}, module.Options)
 	delete(inline, "sasl.jaas.config")
 	require.Equal(t, map[string]string{
-		"security.protocol": "SASL_SSL", "sasl.mechanism": "PLAIN", "ssl.endpoint.identification.algorithm": "",
-		"ssl.keystore.key": string(pair.Key), "ssl.keystore.certificate.chain": certificate, "schema.registry.ssl.truststore.certificates": certificate,
+		"security.protocol":                           "SASL_SSL",
+		"sasl.mechanism":                              "PLAIN",
+		"ssl.endpoint.identification.algorithm":       "",
+		"ssl.keystore.key":                            string(pair.Key),
+		"ssl.keystore.certificate.chain":              certificate,
+		"schema.registry.ssl.truststore.certificates": certificate,
 	}, inline)
 }

@@ -213,8 +213,13 @@ func TestAnAddressCannotPassForAListedName(t *testing.T) {
 
 func TestOnlyARegionNamesTheHostOfSTS(t *testing.T) {
 	for region, valid := range map[string]bool{
-		"eu-west-1": true, "us-gov-east-1": true, "eusc-de-east-1": true, "aws-global": true,
-		"s3": false, "s3-us-west-2": false, "s3-external-1": false,
+		"eu-west-1":      true,
+		"us-gov-east-1":  true,
+		"eusc-de-east-1": true,
+		"aws-global":     true,
+		"s3":             false,
+		"s3-us-west-2":   false,
+		"s3-external-1":  false,
 	} {
 		_, err := newLogin(t, "awsStsRegion="+region, allowed)
 		require.Equal(t, valid, err == nil, region)

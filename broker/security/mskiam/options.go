@@ -39,10 +39,13 @@ type options struct {
 func parseOptions(m jaas.Module) (options, error) {
 	given := m.Options
 	o := options{
-		profile: given["awsProfileName"],
-		role:    given["awsRoleArn"], sessionName: cmp.Or(given["awsRoleSessionName"], defaultSessionName), externalID: given["awsRoleExternalId"],
-		keys:      aws.Credentials{AccessKeyID: given["awsRoleAccessKeyId"], SecretAccessKey: given["awsRoleSecretAccessKey"], SessionToken: given["awsRoleSessionToken"]},
-		stsRegion: given["awsStsRegion"], fips: given["awsShouldUseFips"] == "true",
+		profile:     given["awsProfileName"],
+		role:        given["awsRoleArn"],
+		sessionName: cmp.Or(given["awsRoleSessionName"], defaultSessionName),
+		externalID:  given["awsRoleExternalId"],
+		keys:        aws.Credentials{AccessKeyID: given["awsRoleAccessKeyId"], SecretAccessKey: given["awsRoleSecretAccessKey"], SessionToken: given["awsRoleSessionToken"]},
+		stsRegion:   given["awsStsRegion"],
+		fips:        given["awsShouldUseFips"] == "true",
 	}
 	anyKey := o.keys != aws.Credentials{}
 	switch {

@@ -76,8 +76,11 @@ func newNode(t *testing.T, settings string) (*node, error) {
 	n.users.Store(&access.Tables{})
 	n.logins.SetUsers(func() sasl.Users { return sasl.Users{Tables: *n.users.Load()} })
 	n.Auth, err = New(Config{
-		Broker: &b, Logins: n.logins, Audit: audit.New(slog.New(slog.NewTextHandler(n, nil)), prometheus.NewRegistry()),
-		Keys: func(string) *keystore.Store { return nil }, Image: func() *image.Image { return nil },
+		Broker: &b,
+		Logins: n.logins,
+		Audit:  audit.New(slog.New(slog.NewTextHandler(n, nil)), prometheus.NewRegistry()),
+		Keys:   func(string) *keystore.Store { return nil },
+		Image:  func() *image.Image { return nil },
 	})
 	return n, err
 }

@@ -43,7 +43,9 @@ func twoBrokers(t *testing.T, second *config.Broker) *Relay {
 			return peer.Endpoint{Node: id, Address: socket.Addr().String()}, true
 		})
 		return mesh, New(Config{
-			Broker: b, Mesh: mesh, Image: func() *image.Image { return img },
+			Broker: b,
+			Mesh:   mesh,
+			Image:  func() *image.Image { return img },
 			Adopt: func(nc net.Conn, listener, principal string, remote netip.AddrPort) error {
 				go func() {
 					defer nc.Close()

@@ -54,7 +54,10 @@ func oauthClient(m jaas.Module, tokenURL string) (franz.Mechanism, error) {
 // TokenSource returns the source of Client's OAUTHBEARER tokens. It reuses a token until shortly before its expiry.
 func TokenSource(m jaas.Module, tokenURL string) (func() (string, error), error) {
 	grant := clientcredentials.Config{
-		ClientID: m.Options["clientId"], ClientSecret: m.Options["clientSecret"], Scopes: strings.Fields(m.Options["scope"]), TokenURL: tokenURL,
+		ClientID:     m.Options["clientId"],
+		ClientSecret: m.Options["clientSecret"],
+		Scopes:       strings.Fields(m.Options["scope"]),
+		TokenURL:     tokenURL,
 	}
 	if grant.ClientID == "" || grant.ClientSecret == "" || tokenURL == "" {
 		return nil, errors.New("OAUTHBEARER needs sasl.oauthbearer.token.endpoint.url, a client id and a client secret")

@@ -42,8 +42,12 @@ type keySet struct {
 
 func newKeySet(cfg config.OAuth, client *http.Client) *keySet {
 	return &keySet{
-		cfg: cfg, client: client, limiter: rate.NewLimiter(rate.Every(unknownKeyRefreshInterval), 2),
-		wake: make(chan struct{}, 1), keys: jwk.NewSet(), reading: make(chan struct{}),
+		cfg:     cfg,
+		client:  client,
+		limiter: rate.NewLimiter(rate.Every(unknownKeyRefreshInterval), 2),
+		wake:    make(chan struct{}, 1),
+		keys:    jwk.NewSet(),
+		reading: make(chan struct{}),
 	}
 }
 

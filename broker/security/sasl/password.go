@@ -55,10 +55,14 @@ func (s *Service) findLogin(ctx context.Context, listeners []string, user, passw
 			id, err := runLocalExchange(ctx, s.listeners[listener][name], user, password)
 			if err == nil {
 				was, _ := before.Credential(id.user, id.stored)
-				return Login{Principal: id.principal(), Listener: listener, Current: func() bool {
-					now, ok := s.users().Credential(id.user, id.stored)
-					return id.stored == 0 || (ok && bytes.Equal(now.StoredKey, was.StoredKey))
-				}}, name, nil
+				return Login{
+					Principal: id.principal(),
+					Listener:  listener,
+					Current: func() bool {
+						now, ok := s.users().Credential(id.user, id.stored)
+						return id.stored == 0 || (ok && bytes.Equal(now.StoredKey, was.StoredKey))
+					},
+				}, name, nil
 			}
 			if mechanism == "" || errors.Is(err, errWrongPassword) {
 				login.Principal = id.principal()

@@ -221,8 +221,13 @@ const (
 
 func oauthSettings(keysURL string) config.OAuth {
 	return config.OAuth{
-		KeysURL: keysURL, SubjectClaim: "sub", Issuer: "provider", Audiences: []string{"kafka"},
-		Refresh: time.Hour, RetryFirst: time.Hour, RetryLongest: time.Hour,
+		KeysURL:      keysURL,
+		SubjectClaim: "sub",
+		Issuer:       "provider",
+		Audiences:    []string{"kafka"},
+		Refresh:      time.Hour,
+		RetryFirst:   time.Hour,
+		RetryLongest: time.Hour,
 	}
 }
 

@@ -35,7 +35,12 @@ func TestCompactionRules(t *testing.T) {
 			l := CompactionLimits{DirtyRatio: 0.5, MaxLag: forever, DeleteRetention: 24 * time.Hour, SegmentBytes: 10_000}
 			ratio, minLag, maxLag := "", "", ""
 			for key, to := range map[string]any{
-				"decided": &s.Decided, "indexed": &s.Indexed, "ratio": &ratio, "min-lag": &minLag, "max-lag": &maxLag, "segment": &l.SegmentBytes,
+				"decided": &s.Decided,
+				"indexed": &s.Indexed,
+				"ratio":   &ratio,
+				"min-lag": &minLag,
+				"max-lag": &maxLag,
+				"segment": &l.SegmentBytes,
 			} {
 				if d.HasArg(key) {
 					var text string

@@ -61,9 +61,12 @@ func newBench(t testing.TB, fs disk.FS) *bench {
 func newBenchIn(t testing.TB, fs disk.FS, logDir, indexDir string) *bench {
 	b := &bench{t: t, fs: fs, now: startTime, indexDir: indexDir}
 	b.cfg = locallog.Config{
-		FS: fs, Dir: logDir, Partition: "topic-0", LogStart: cluster.NoOffset,
-		Settings: locallog.Settings{SegmentBytes: 1500, IndexBytes: 1 << 20, IndexIntervalBytes: 200, FileDeleteDelay: time.Minute},
-		Now:      func() time.Time { return b.now },
+		FS:        fs,
+		Dir:       logDir,
+		Partition: "topic-0",
+		LogStart:  cluster.NoOffset,
+		Settings:  locallog.Settings{SegmentBytes: 1500, IndexBytes: 1 << 20, IndexIntervalBytes: 200, FileDeleteDelay: time.Minute},
+		Now:       func() time.Time { return b.now },
 	}
 	return b
 }
@@ -79,10 +82,12 @@ func (b *bench) open() (err error) {
 		return err
 	}
 	b.c = &Compactor{
-		Index: b.index, MemoryBytes: 1, StepBytes: 700,
-		Pace:   func(ctx context.Context, _ int) error { return ctx.Err() },
-		Now:    func() time.Time { return b.now },
-		Logger: slog.New(slog.DiscardHandler),
+		Index:       b.index,
+		MemoryBytes: 1,
+		StepBytes:   700,
+		Pace:        func(ctx context.Context, _ int) error { return ctx.Err() },
+		Now:         func() time.Time { return b.now },
+		Logger:      slog.New(slog.DiscardHandler),
 	}
 	return nil
 }

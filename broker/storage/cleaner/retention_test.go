@@ -149,8 +149,11 @@ func TestPassNeverBreaksBounds(t *testing.T) {
 func randomState(rng *rand.Rand) (RetentionState, RetentionLimits) {
 	limit := func() int64 { return rng.Int64N(120) - 20 }
 	limits := RetentionLimits{
-		Delete: rng.IntN(4) > 0, Age: time.Duration(limit()) * time.Second, Bytes: limit(),
-		LocalAge: time.Duration(limit()) * time.Second, LocalBytes: limit(),
+		Delete:     rng.IntN(4) > 0,
+		Age:        time.Duration(limit()) * time.Second,
+		Bytes:      limit(),
+		LocalAge:   time.Duration(limit()) * time.Second,
+		LocalBytes: limit(),
 	}
 	s := RetentionState{Now: time.UnixMilli(1_000_000_000_000), Leading: rng.IntN(5) > 0, Tiered: rng.IntN(2) == 0, DiskPressure: rng.IntN(8) == 0}
 	base := cluster.Offset(rng.IntN(50))

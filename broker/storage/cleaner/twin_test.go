@@ -283,8 +283,12 @@ func (h *history) checkCounts() {
 			continue
 		}
 		want := keyindex.Segment{
-			Base: info.Base, Next: info.Next, Bytes: info.Bytes, CleanedThrough: known.CleanedThrough, FilteredAt: known.FilteredAt,
-			Transactions: known.Transactions,
+			Base:           info.Base,
+			Next:           info.Next,
+			Bytes:          info.Bytes,
+			CleanedThrough: known.CleanedThrough,
+			FilteredAt:     known.FilteredAt,
+			Transactions:   known.Transactions,
 		}
 		dead := map[cluster.Offset]bool{}
 		for o, err := range index.DeadOffsets(info.Base, info.Base+1) {
@@ -387,7 +391,9 @@ func againstAMap(t *testing.T, seed uint64) {
 	}
 	h.log.AssignEpoch(1)
 	h.limits = CompactionLimits{
-		DirtyRatio: []float64{0, 0.01, 0.3, 0.9}[rng.IntN(4)], MaxLag: forever, SegmentBytes: h.cfg.Settings.SegmentBytes,
+		DirtyRatio:      []float64{0, 0.01, 0.3, 0.9}[rng.IntN(4)],
+		MaxLag:          forever,
+		SegmentBytes:    h.cfg.Settings.SegmentBytes,
 		DeleteRetention: []time.Duration{0, time.Second, time.Minute, forever}[rng.IntN(4)],
 	}
 	if rng.IntN(3) == 0 {

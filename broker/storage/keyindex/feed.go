@@ -50,8 +50,11 @@ func (p *Partition) NewFeed(memoryBytes int64) *Feed {
 	slots := max(memoryBytes/tableMemoryDivisor/slotBytes, 1)
 	slots = 1 << (bits.Len64(uint64(slots)) - 1)
 	return &Feed{
-		p: p, table: newTable(int(max(slots*tableLoadQuarters/4, bufferedKeysMin))), deadMax: int(max(memoryBytes/deadOffsetsMemoryDivisor/8, 2*bufferedKeysMin)),
-		position: p.meta.position, changed: map[cluster.Offset]struct{}{},
+		p:        p,
+		table:    newTable(int(max(slots*tableLoadQuarters/4, bufferedKeysMin))),
+		deadMax:  int(max(memoryBytes/deadOffsetsMemoryDivisor/8, 2*bufferedKeysMin)),
+		position: p.meta.position,
+		changed:  map[cluster.Offset]struct{}{},
 	}
 }
 

@@ -73,8 +73,14 @@ func Open(cfg Config) (*Index, error) {
 
 func (i *Index) open() (*store.DB, error) {
 	return store.Open(store.Config{
-		FS: i.cfg.FS, Dir: i.cfg.Dir, Logger: i.cfg.Logger, Fatal: i.cfg.Fatal, CacheBytes: i.cfg.CacheBytes, MemTableBytes: i.cfg.MemTableBytes,
-		Background: true, Rebuildable: true,
+		FS:            i.cfg.FS,
+		Dir:           i.cfg.Dir,
+		Logger:        i.cfg.Logger,
+		Fatal:         i.cfg.Fatal,
+		CacheBytes:    i.cfg.CacheBytes,
+		MemTableBytes: i.cfg.MemTableBytes,
+		Background:    true,
+		Rebuildable:   true,
 	})
 }
 

@@ -48,12 +48,22 @@ func TestFeedOfObjectsGoesOnWhereItEnded(t *testing.T) {
 	require.True(t, p.IndexesRemoteTier())
 	require.Equal(t, []Segment{
 		{
-			Next: 200, Bytes: 1000, Records: 200, RecordBytes: 2000, DeadRecords: 50, DeadBytes: 500,
-			Object: Object{ID: cluster.SegmentID{1}, SupersededFrom: 3 * bufferedKeysMin},
+			Next:        200,
+			Bytes:       1000,
+			Records:     200,
+			RecordBytes: 2000,
+			DeadRecords: 50,
+			DeadBytes:   500,
+			Object:      Object{ID: cluster.SegmentID{1}, SupersededFrom: 3 * bufferedKeysMin},
 		},
 		{
-			Base: 200, Next: 400, Bytes: 1000, Records: 200, RecordBytes: 2000, Tombstones: 10,
-			Object: Object{ID: cluster.SegmentID{2}, First: 200, TombstoneBytes: 100},
+			Base:        200,
+			Next:        400,
+			Bytes:       1000,
+			Records:     200,
+			RecordBytes: 2000,
+			Tombstones:  10,
+			Object:      Object{ID: cluster.SegmentID{2}, First: 200, TombstoneBytes: 100},
 		},
 	}, p.Segments())
 }

@@ -107,9 +107,22 @@ func decodeSegment(b []byte) (Segment, error) {
 	}
 	object, err := decodeObject(b)
 	return Segment{
-		Base: cluster.Offset(n[0]), Next: cluster.Offset(n[0] + n[1]), Bytes: n[2], Records: n[3], RecordBytes: n[4],
-		DeadRecords: n[5], DeadBytes: n[6], Tombstones: n[7], Markers: n[8], Emptied: n[9], Unstamped: n[10], Horizon: n[11],
-		CleanedThrough: cluster.Offset(n[12]), FilteredAt: n[13], Transactions: n[14] != 0, Object: object,
+		Base:           cluster.Offset(n[0]),
+		Next:           cluster.Offset(n[0] + n[1]),
+		Bytes:          n[2],
+		Records:        n[3],
+		RecordBytes:    n[4],
+		DeadRecords:    n[5],
+		DeadBytes:      n[6],
+		Tombstones:     n[7],
+		Markers:        n[8],
+		Emptied:        n[9],
+		Unstamped:      n[10],
+		Horizon:        n[11],
+		CleanedThrough: cluster.Offset(n[12]),
+		FilteredAt:     n[13],
+		Transactions:   n[14] != 0,
+		Object:         object,
 	}, err
 }
 

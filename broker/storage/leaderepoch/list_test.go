@@ -88,7 +88,15 @@ func TestEpochAt(t *testing.T) {
 func TestTruncateFromEnd(t *testing.T) {
 	all := entries{{2, 5}, {4, 11}, {7, 20}}
 	for end, want := range map[cluster.Offset]entries{
-		-1: all, 0: {}, 5: {}, 6: all[:1], 11: all[:1], 12: all[:2], 20: all[:2], 21: all, 99: all,
+		-1: all,
+		0:  {},
+		5:  {},
+		6:  all[:1],
+		11: all[:1],
+		12: all[:2],
+		20: all[:2],
+		21: all,
+		99: all,
 	} {
 		l := list(all...)
 		require.Equal(t, len(want) != len(all), l.TruncateFromEnd(end), "end %d", end)
@@ -99,8 +107,15 @@ func TestTruncateFromEnd(t *testing.T) {
 func TestTruncateFromStart(t *testing.T) {
 	all := entries{{2, 5}, {4, 11}, {7, 20}}
 	for start, want := range map[cluster.Offset]entries{
-		0: all, 4: all, 5: all, 6: {{2, 6}, {4, 11}, {7, 20}}, 10: {{2, 10}, {4, 11}, {7, 20}},
-		11: {{4, 11}, {7, 20}}, 12: {{4, 12}, {7, 20}}, 20: {{7, 20}}, 1000: {{7, 1000}},
+		0:    all,
+		4:    all,
+		5:    all,
+		6:    {{2, 6}, {4, 11}, {7, 20}},
+		10:   {{2, 10}, {4, 11}, {7, 20}},
+		11:   {{4, 11}, {7, 20}},
+		12:   {{4, 12}, {7, 20}},
+		20:   {{7, 20}},
+		1000: {{7, 1000}},
 	} {
 		l := list(all...)
 		require.Equal(t, start > 5, l.TruncateFromStart(start), "start %d", start)

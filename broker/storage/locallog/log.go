@@ -241,8 +241,13 @@ type SegmentInfo struct {
 func segmentInfoOf(s *segment.Segment) SegmentInfo {
 	i := s.Info()
 	return SegmentInfo{
-		Base: i.Base, Next: i.Next, Bytes: i.Bytes, MaxTimestamp: i.MaxTimestamp,
-		Created: i.Created, Modified: i.Modified, Sealed: i.Sealed,
+		Base:         i.Base,
+		Next:         i.Next,
+		Bytes:        i.Bytes,
+		MaxTimestamp: i.MaxTimestamp,
+		Created:      i.Created,
+		Modified:     i.Modified,
+		Sealed:       i.Sealed,
 	}
 }
 

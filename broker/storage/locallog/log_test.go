@@ -26,9 +26,12 @@ var startTime = time.UnixMilli(1_700_000_000_000)
 // config is a log with small segments on a file system of the test's own.
 func config(fs disk.FS) Config {
 	return Config{
-		FS: fs, Dir: testDir, Partition: "topic-0", LogStart: cluster.NoOffset,
-		Settings: Settings{SegmentBytes: 2048, IndexBytes: 1 << 20, IndexIntervalBytes: 200, FileDeleteDelay: time.Minute},
-		Now:      func() time.Time { return startTime },
+		FS:        fs,
+		Dir:       testDir,
+		Partition: "topic-0",
+		LogStart:  cluster.NoOffset,
+		Settings:  Settings{SegmentBytes: 2048, IndexBytes: 1 << 20, IndexIntervalBytes: 200, FileDeleteDelay: time.Minute},
+		Now:       func() time.Time { return startTime },
 	}
 }
 

@@ -53,9 +53,14 @@ func newLog(cfg Config) *Log {
 	if l.recent == nil {
 		l.recent = NewRecentWrites(0)
 	}
-	l.location = segment.Location{FS: cfg.FS, Dir: cfg.Dir, Handles: l.config.Handles, Reindexed: func(base cluster.Offset, cause error) {
-		l.logger().Warn("indexes of a segment are damaged and are made anew from its batches", "base", base, "error", cause)
-	}}
+	l.location = segment.Location{
+		FS:      cfg.FS,
+		Dir:     cfg.Dir,
+		Handles: l.config.Handles,
+		Reindexed: func(base cluster.Offset, cause error) {
+			l.logger().Warn("indexes of a segment are damaged and are made anew from its batches", "base", base, "error", cause)
+		},
+	}
 	l.SetSettings(cfg.Settings)
 	return l
 }

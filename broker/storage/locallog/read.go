@@ -183,8 +183,13 @@ func (l *Log) FindBatch(o cluster.Offset) (BatchInfo, error) {
 			}
 			if ok {
 				out = BatchInfo{
-					Base: h.Base, Next: h.Next, SegmentBase: seg.Base(), Position: h.Position,
-					Bytes: h.Bytes, LeaderEpoch: h.LeaderEpoch, MaxTimestamp: h.MaxTimestamp,
+					Base:         h.Base,
+					Next:         h.Next,
+					SegmentBase:  seg.Base(),
+					Position:     h.Position,
+					Bytes:        h.Bytes,
+					LeaderEpoch:  h.LeaderEpoch,
+					MaxTimestamp: h.MaxTimestamp,
 				}
 				return nil
 			}

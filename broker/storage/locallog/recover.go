@@ -146,8 +146,12 @@ func (l *Log) recoverSegment(bases []cluster.Offset, i int, segs []*segment.Segm
 		}
 	}
 	s, r, err := segment.Recover(l.location, base, segment.RecoverOptions{
-		IntervalBytes: l.settings.Load().IndexIntervalBytes, DurableBelow: durable, Visit: l.recoveryVisitor(l.producers, l.recordScannedEpoch),
-		Rewrite: l.config.Rewrite || l.syncUnconfirmed, Unsynced: !l.config.Rewrite && l.mayDeferSync(next, last), BeforeSync: l.prepareRecoverySync,
+		IntervalBytes: l.settings.Load().IndexIntervalBytes,
+		DurableBelow:  durable,
+		Visit:         l.recoveryVisitor(l.producers, l.recordScannedEpoch),
+		Rewrite:       l.config.Rewrite || l.syncUnconfirmed,
+		Unsynced:      !l.config.Rewrite && l.mayDeferSync(next, last),
+		BeforeSync:    l.prepareRecoverySync,
 	})
 	if err != nil {
 		return nil, false, err

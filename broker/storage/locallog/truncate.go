@@ -156,7 +156,9 @@ func (l *Log) reopenActive(base cluster.Offset, before []*segment.Segment, txnIn
 		return nil, err
 	}
 	active, _, err = segment.Recover(l.location, base, segment.RecoverOptions{
-		IntervalBytes: interval, DurableBelow: l.EndOffset(), Visit: l.recoveryVisitor(m, func(cluster.LeaderEpoch, cluster.Offset) error { return nil }),
+		IntervalBytes: interval,
+		DurableBelow:  l.EndOffset(),
+		Visit:         l.recoveryVisitor(m, func(cluster.LeaderEpoch, cluster.Offset) error { return nil }),
 	})
 	return active, err
 }

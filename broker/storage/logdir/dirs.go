@@ -93,10 +93,14 @@ func Open(cfg Config) (*Dirs, error) {
 		if err != nil || slices.ContainsFunc(d.Listed, func(one *Dir) bool { return one.Path == k.Path || one.ID == cluster.DirectoryID(id) }) {
 			continue
 		}
-		one := &Dir{Path: k.Path, ID: cluster.DirectoryID(id), Unlisted: &Error{
-			Dir: k.Path, Reason: "it holds replicas of this node and is not in log.dirs any more",
-			Remedy: "list it again; to give its data up, remove its entry from " + knownDirsName + " in metadata.log.dir",
-		}}
+		one := &Dir{
+			Path: k.Path,
+			ID:   cluster.DirectoryID(id),
+			Unlisted: &Error{
+				Dir: k.Path, Reason: "it holds replicas of this node and is not in log.dirs any more",
+				Remedy: "list it again; to give its data up, remove its entry from " + knownDirsName + " in metadata.log.dir",
+			},
+		}
 		d.Absent = append(d.Absent, one)
 	}
 	return d, nil

@@ -26,8 +26,11 @@ func TestLoadJudgesLogStartsByTheirCopy(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			fs, key := initialised(t), Key{"t", 0}
 			loader := Loader{
-				FS: fs, Logger: slog.New(slog.DiscardHandler), LastRun: c.lastRun,
-				Index: func() uint64 { return writtenAt }, StartsByCheckpoint: func(cluster.TopicPartition) bool { return true },
+				FS:                 fs,
+				Logger:             slog.New(slog.DiscardHandler),
+				LastRun:            c.lastRun,
+				Index:              func() uint64 { return writtenAt },
+				StartsByCheckpoint: func(cluster.TopicPartition) bool { return true },
 			}
 			load := func() (*Dir, error) {
 				dirs, err := Open(dirsConfig(fs, twoDirs...))

@@ -42,8 +42,13 @@ func TestSequenceMustContinue(t *testing.T) {
 	l.accepts(8, 0, 0, 1) // each producer has its own
 	l.accepts(7, 0, 11, 1)
 	require.Equal(t, producerstate.Entry{
-		ProducerID: 7, ProducerEpoch: 0, CoordinatorEpoch: -1, LastSequence: 11, LastOffset: 12,
-		LastTimestamp: start.UnixMilli() + 11, CurrentTxnFirst: -1,
+		ProducerID:       7,
+		ProducerEpoch:    0,
+		CoordinatorEpoch: -1,
+		LastSequence:     11,
+		LastOffset:       12,
+		LastTimestamp:    start.UnixMilli() + 11,
+		CurrentTxnFirst:  -1,
 	}, entry(t, l.m, 7))
 }
 

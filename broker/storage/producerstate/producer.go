@@ -41,8 +41,11 @@ type producer struct {
 
 func newProducer(id cluster.ProducerID) *producer {
 	return &producer{
-		id: id, epoch: cluster.NoProducerEpoch, coordinatorEpoch: NoCoordinatorEpoch,
-		lastTimestamp: recordbatch.NoTimestamp, txnFirst: cluster.NoOffset,
+		id:               id,
+		epoch:            cluster.NoProducerEpoch,
+		coordinatorEpoch: NoCoordinatorEpoch,
+		lastTimestamp:    recordbatch.NoTimestamp,
+		txnFirst:         cluster.NoOffset,
 	}
 }
 
@@ -132,9 +135,13 @@ func (p *producer) checkTxn(b recordbatch.Batch) error {
 
 func (p *producer) entry() Entry {
 	e := Entry{
-		ProducerID: p.id, ProducerEpoch: p.epoch, CoordinatorEpoch: p.coordinatorEpoch,
-		LastSequence: p.lastSequence(), LastOffset: cluster.NoOffset,
-		LastTimestamp: p.lastTimestamp, CurrentTxnFirst: p.txnFirst,
+		ProducerID:       p.id,
+		ProducerEpoch:    p.epoch,
+		CoordinatorEpoch: p.coordinatorEpoch,
+		LastSequence:     p.lastSequence(),
+		LastOffset:       cluster.NoOffset,
+		LastTimestamp:    p.lastTimestamp,
+		CurrentTxnFirst:  p.txnFirst,
 	}
 	if p.batchesCount > 0 {
 		e.LastOffset = p.batches[p.batchesCount-1].lastOffset

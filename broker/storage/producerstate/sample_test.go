@@ -79,7 +79,10 @@ func (l *log) duplicate(base cluster.Offset, id cluster.ProducerID, epoch cluste
 	v, err := l.append(b)
 	require.NoError(l.t, err)
 	require.Equal(l.t, producerstate.CheckResult{
-		Duplicate: true, BaseOffset: base, LastOffset: base + cluster.Offset(count) - 1, Timestamp: b.MaxTimestamp(),
+		Duplicate:  true,
+		BaseOffset: base,
+		LastOffset: base + cluster.Offset(count) - 1,
+		Timestamp:  b.MaxTimestamp(),
 	}, v)
 }
 

@@ -129,7 +129,9 @@ func TestCoordinatorsBatchesHaveNoSequence(t *testing.T) {
 // control is a control batch that is no marker: of another type, or broken.
 func control(epoch cluster.ProducerEpoch, key []byte) recordbatch.Batch {
 	b := recordbatch.NewBuilder(recordbatch.Options{
-		Producer: &recordbatch.Producer{ID: 1, Epoch: epoch, BaseSequence: recordbatch.NoSequence}, Transactional: true, Control: true,
+		Producer:      &recordbatch.Producer{ID: 1, Epoch: epoch, BaseSequence: recordbatch.NoSequence},
+		Transactional: true,
+		Control:       true,
 	})
 	b.Add(start.UnixMilli(), key, make([]byte, 6))
 	return b.Build()

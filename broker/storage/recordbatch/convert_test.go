@@ -31,7 +31,10 @@ func anyBatch(t *rapid.T) (recordbatch.Batch, []recordbatch.Record) {
 	field := rapid.OneOf(rapid.Just([]byte(nil)), rapid.SliceOfN(rapid.Byte(), 0, 40), rapid.Just(bytes.Repeat([]byte("ab"), 300)))
 	for range rapid.IntRange(1, 30).Draw(t, "records") {
 		r := recordbatch.Record{
-			Offset: offset, Timestamp: rapid.Int64Range(-1, 1<<42).Draw(t, "ts"), Key: field.Draw(t, "key"), Value: field.Draw(t, "value"),
+			Offset:    offset,
+			Timestamp: rapid.Int64Range(-1, 1<<42).Draw(t, "ts"),
+			Key:       field.Draw(t, "key"),
+			Value:     field.Draw(t, "value"),
 		}
 		if rapid.Bool().Draw(t, "headers") {
 			r.Headers = []recordbatch.Header{{Key: "h", Value: []byte("v")}}

@@ -140,8 +140,13 @@ type recordIterator struct {
 
 func newRecordIterator(b Batch, payload []byte) recordIterator {
 	return recordIterator{
-		b: b, c: cursor{p: payload}, index: -1, count: b.RecordCount(),
-		times: recordTimesOf(b), lastDelta: -1, lastDeltaMax: b.LastOffsetDelta(),
+		b:            b,
+		c:            cursor{p: payload},
+		index:        -1,
+		count:        b.RecordCount(),
+		times:        recordTimesOf(b),
+		lastDelta:    -1,
+		lastDeltaMax: b.LastOffsetDelta(),
 	}
 }
 

@@ -15,8 +15,12 @@ import (
 // timestamps that rise and fall.
 func randomBatch(rng *rand.Rand) Batch {
 	o := Options{
-		Codec: Codec(rng.IntN(5)), BaseOffset: cluster.Offset(rng.IntN(1000)), LeaderEpoch: cluster.LeaderEpoch(rng.IntN(5)),
-		Transactional: rng.IntN(2) == 0, LogAppendTime: rng.IntN(4) == 0, AppendTimestamp: 777,
+		Codec:           Codec(rng.IntN(5)),
+		BaseOffset:      cluster.Offset(rng.IntN(1000)),
+		LeaderEpoch:     cluster.LeaderEpoch(rng.IntN(5)),
+		Transactional:   rng.IntN(2) == 0,
+		LogAppendTime:   rng.IntN(4) == 0,
+		AppendTimestamp: 777,
 	}
 	if rng.IntN(2) == 0 {
 		o.Producer = &Producer{ID: 5, Epoch: 2, BaseSequence: math.MaxInt32 - 3}

@@ -107,8 +107,12 @@ func TestNumbersOfEveryLength(t *testing.T) {
 	var want []recordbatch.Record
 	for i, delta := range []int32{0, 63, 64, 8191, 8192, 1<<20 - 1, 1 << 20, 1<<27 - 1, 1 << 27, math.MaxInt32} {
 		r := recordbatch.Record{
-			Offset: 7 + cluster.Offset(delta), OffsetDelta: delta, Timestamp: int64(delta) << 31, Attributes: int8(i),
-			Key: make([]byte, []int{0, 63, 64, 127, 128, 8191, 8192, 8193, 16384, 1 << 20}[i]), Value: []byte{},
+			Offset:      7 + cluster.Offset(delta),
+			OffsetDelta: delta,
+			Timestamp:   int64(delta) << 31,
+			Attributes:  int8(i),
+			Key:         make([]byte, []int{0, 63, 64, 127, 128, 8191, 8192, 8193, 16384, 1 << 20}[i]),
+			Value:       []byte{},
 		}
 		require.NoError(t, b.AddRecord(r))
 		want = append(want, r)
@@ -119,7 +123,10 @@ func TestNumbersOfEveryLength(t *testing.T) {
 // A compressed marker is readable.
 func TestMarkersMayBeCompressed(t *testing.T) {
 	b := recordbatch.NewBuilder(recordbatch.Options{
-		Codec: recordbatch.Gzip, Control: true, Transactional: true, Producer: &recordbatch.Producer{ID: 1, BaseSequence: recordbatch.NoSequence},
+		Codec:         recordbatch.Gzip,
+		Control:       true,
+		Transactional: true,
+		Producer:      &recordbatch.Producer{ID: 1, BaseSequence: recordbatch.NoSequence},
 	})
 	b.Add(1, []byte{0, 0, 0, 1}, []byte{0, 0, 0, 0, 0, 9})
 	batch := b.Build()

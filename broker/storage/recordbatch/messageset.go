@@ -162,7 +162,12 @@ func (m message) decode() Message {
 	key, pos := m.field(m.keyPosition())
 	value, _ := m.field(pos)
 	return Message{
-		Offset: m.offset(), Timestamp: m.timestamp(), LogAppendTime: m.hasLogAppendTime(), Magic: m.magic(), Key: key, Value: value,
+		Offset:        m.offset(),
+		Timestamp:     m.timestamp(),
+		LogAppendTime: m.hasLogAppendTime(),
+		Magic:         m.magic(),
+		Key:           key,
+		Value:         value,
 	}
 }
 

@@ -93,7 +93,11 @@ func TestMessageSetsOfClients(t *testing.T) {
 			require.Len(t, records, 7)
 			for i, r := range records {
 				require.Equal(t, recordbatch.Record{
-					Offset: cluster.Offset(i), OffsetDelta: int32(i), Timestamp: want[i].Timestamp, Key: want[i].Key, Value: want[i].Value,
+					Offset:      cluster.Offset(i),
+					OffsetDelta: int32(i),
+					Timestamp:   want[i].Timestamp,
+					Key:         want[i].Key,
+					Value:       want[i].Value,
 				}, r)
 			}
 

@@ -15,7 +15,15 @@ func TestTimestampLookupFindsTheRecord(t *testing.T) {
 		b := build(recordbatch.Options{Codec: codec}, stamped(2, 4, 6, 8)...)
 		d := &recordbatch.Decoder{}
 		for ts, want := range map[int64][2]int64{
-			1: {0, 2}, 2: {0, 2}, 3: {1, 4}, 4: {1, 4}, 5: {2, 6}, 6: {2, 6}, 7: {3, 8}, 8: {3, 8}, 9: {-1, -1},
+			1: {0, 2},
+			2: {0, 2},
+			3: {1, 4},
+			4: {1, 4},
+			5: {2, 6},
+			6: {2, 6},
+			7: {3, 8},
+			8: {3, 8},
+			9: {-1, -1},
 		} {
 			o, stamp, ok, err := recordbatch.OffsetForTimestamp(b, ts, d)
 			require.NoError(t, err)

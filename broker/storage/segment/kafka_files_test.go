@@ -19,7 +19,11 @@ func TestFilesOfKafka(t *testing.T) {
 	require.NoError(t, os.CopyFS(dir, os.DirFS(sample)))
 	fs := disk.OS()
 	for name, want := range map[string]int{
-		Name(0, LogSuffix): 68, Name(0, IndexSuffix): 1, Name(0, TimeIndexSuffix): 2, Name(34, SnapshotSuffix): 0, LeaderEpochCheckpointName: 1,
+		Name(0, LogSuffix):        68,
+		Name(0, IndexSuffix):      1,
+		Name(0, TimeIndexSuffix):  2,
+		Name(34, SnapshotSuffix):  0,
+		LeaderEpochCheckpointName: 1,
 	} {
 		n := 0
 		require.NoError(t, Dump(fs, filepath.Join(dir, name), true, func(DumpItem) error {
@@ -64,9 +68,17 @@ func TestFilesOfKafkaWithTransactions(t *testing.T) {
 	fs := disk.OS()
 	var aborted []producerstate.AbortedTxn
 	for name, want := range map[string]int{
-		Name(0, LogSuffix): 14 + 56, Name(56, LogSuffix): 5 + 8, Name(64, LogSuffix): 11 + 11,
-		Name(0, IndexSuffix): 6, Name(56, IndexSuffix): 1, Name(0, TimeIndexSuffix): 7, Name(56, TimeIndexSuffix): 2,
-		Name(56, SnapshotSuffix): 5, Name(64, SnapshotSuffix): 6, Name(64, TxnIndexSuffix): 2, LeaderEpochCheckpointName: 1,
+		Name(0, LogSuffix):        14 + 56,
+		Name(56, LogSuffix):       5 + 8,
+		Name(64, LogSuffix):       11 + 11,
+		Name(0, IndexSuffix):      6,
+		Name(56, IndexSuffix):     1,
+		Name(0, TimeIndexSuffix):  7,
+		Name(56, TimeIndexSuffix): 2,
+		Name(56, SnapshotSuffix):  5,
+		Name(64, SnapshotSuffix):  6,
+		Name(64, TxnIndexSuffix):  2,
+		LeaderEpochCheckpointName: 1,
 	} {
 		n := 0
 		require.NoError(t, Dump(fs, filepath.Join(sample, name), true, func(i DumpItem) error {

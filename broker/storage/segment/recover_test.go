@@ -56,7 +56,9 @@ func TestWhatRecoveryMakesDurable(t *testing.T) {
 			txn := &producerstate.AbortedTxn{ProducerID: 3, First: headers[0].Base, Last: headers[4].Base, LastStableOffset: headers[5].Base}
 			ops = nil
 			s, r, err := Recover(w, 0, RecoverOptions{
-				Rewrite: c.rewrite, Unsynced: c.unsynced, IntervalBytes: testInterval,
+				Rewrite:       c.rewrite,
+				Unsynced:      c.unsynced,
+				IntervalBytes: testInterval,
 				Visit: func(b LocatedBatch) (*producerstate.AbortedTxn, error) {
 					if b.Position == headers[4].Position {
 						return txn, nil
@@ -309,8 +311,11 @@ func TestOffsetsMustRise(t *testing.T) {
 		require.NoError(t, err)
 	}
 	for name, second := range map[string]recordbatch.Batch{
-		"back": batchAtOffset(4, 1, 1), "overlapping": batchAtOffset(6, 5, 1),
-		"too far": batchAtOffset(5+math.MaxInt32+1, 1, 1), "no number": batchAtOffset(7|0x55<<56, 1, 1), "the last of all": batchAtOffset(math.MaxInt64, 1, 1),
+		"back":            batchAtOffset(4, 1, 1),
+		"overlapping":     batchAtOffset(6, 5, 1),
+		"too far":         batchAtOffset(5+math.MaxInt32+1, 1, 1),
+		"no number":       batchAtOffset(7|0x55<<56, 1, 1),
+		"the last of all": batchAtOffset(math.MaxInt64, 1, 1),
 	} {
 		first := batchAtOffset(5, 2, 1)
 		log := append(bytes.Clone(first), second...)

@@ -122,7 +122,9 @@ func newSegment(w Location, base cluster.Offset) *Segment { return newSegmentWit
 // newSegmentWithSuffix is like newSegment, but appends suffix to each file name.
 func newSegmentWithSuffix(w Location, base cluster.Offset, suffix string) *Segment {
 	s := &Segment{
-		location: w, base: base, version: versions.Add(1),
+		location:  w,
+		base:      base,
+		version:   versions.Add(1),
 		logName:   path.Join(w.Dir, Name(base, LogSuffix)+suffix),
 		indexName: path.Join(w.Dir, Name(base, IndexSuffix)+suffix),
 		timeName:  path.Join(w.Dir, Name(base, TimeIndexSuffix)+suffix),
@@ -205,9 +207,16 @@ type Info struct {
 func (s *Segment) Info() Info {
 	st := s.state()
 	return Info{
-		Base: s.base, Next: st.next, Bytes: st.bytes,
-		MaxTimestamp: st.maxTimestamp, OffsetOfMaxTimestamp: st.offsetOfMaxTimestamp, FirstTimestamp: st.firstTimestamp,
-		Created: st.created, Modified: st.modified, Sealed: st.sealed, AbortedCount: st.txnCount,
+		Base:                 s.base,
+		Next:                 st.next,
+		Bytes:                st.bytes,
+		MaxTimestamp:         st.maxTimestamp,
+		OffsetOfMaxTimestamp: st.offsetOfMaxTimestamp,
+		FirstTimestamp:       st.firstTimestamp,
+		Created:              st.created,
+		Modified:             st.modified,
+		Sealed:               st.sealed,
+		AbortedCount:         st.txnCount,
 	}
 }
 
@@ -395,9 +404,16 @@ func (s *Segment) PublishBatches(batches []byte, intervalBytes int, now time.Tim
 
 func headerOf(b recordbatch.Batch, position int64) Header {
 	return Header{
-		Position: position, Bytes: int64(len(b)), Base: b.BaseOffset(), Next: b.NextOffset(),
-		LeaderEpoch: b.PartitionLeaderEpoch(), MaxTimestamp: b.MaxTimestamp(),
-		ProducerID: txnProducer(b), Control: b.IsControl(), Empty: b.RecordCount() == 0, crc: b.CRC(),
+		Position:     position,
+		Bytes:        int64(len(b)),
+		Base:         b.BaseOffset(),
+		Next:         b.NextOffset(),
+		LeaderEpoch:  b.PartitionLeaderEpoch(),
+		MaxTimestamp: b.MaxTimestamp(),
+		ProducerID:   txnProducer(b),
+		Control:      b.IsControl(),
+		Empty:        b.RecordCount() == 0,
+		crc:          b.CRC(),
 	}
 }
 

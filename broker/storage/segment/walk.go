@@ -78,9 +78,16 @@ func (w *headerWalk) next() bool {
 		return w.failCorrupt(fmt.Errorf("%w %d", recordbatch.ErrBadMagic, b.Magic()))
 	}
 	h := Header{
-		Position: w.pos, Bytes: int64(size), Base: b.BaseOffset(), Next: b.NextOffset(),
-		LeaderEpoch: b.PartitionLeaderEpoch(), MaxTimestamp: b.MaxTimestamp(),
-		ProducerID: txnProducer(b), Control: b.IsControl(), Empty: b.RecordCount() == 0, crc: b.CRC(),
+		Position:     w.pos,
+		Bytes:        int64(size),
+		Base:         b.BaseOffset(),
+		Next:         b.NextOffset(),
+		LeaderEpoch:  b.PartitionLeaderEpoch(),
+		MaxTimestamp: b.MaxTimestamp(),
+		ProducerID:   txnProducer(b),
+		Control:      b.IsControl(),
+		Empty:        b.RecordCount() == 0,
+		crc:          b.CRC(),
 	}
 	if h.End() > w.limit {
 		return w.failCorrupt(fmt.Errorf("%w: %d bytes of %d", ErrTornTail, w.limit-w.pos, h.Bytes))

@@ -62,7 +62,10 @@ func newGrantCommand(c *client.Flags) *cobra.Command {
 		o grantOptions
 	)
 	cmd := &cobra.Command{
-		Use: "grant", Short: "Grant rights, by operation or by preset", Long: grantHelp, Args: usage.ExactArgs(0, "no argument"),
+		Use:   "grant",
+		Short: "Grant rights, by operation or by preset",
+		Long:  grantHelp,
+		Args:  usage.ExactArgs(0, "no argument"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			acls, err := r.acls()
 			if err != nil {
@@ -106,8 +109,13 @@ func createACLs(ctx context.Context, conn *client.Connection, acls []access.ACL)
 	var req kmsg.CreateACLsRequest
 	for _, a := range acls {
 		req.Creations = append(req.Creations, kmsg.CreateACLsRequestCreation{
-			ResourceType: kmsg.ACLResourceType(a.Resource), ResourceName: a.Name, ResourcePatternType: kmsg.ACLResourcePatternType(a.Pattern),
-			Principal: a.Principal, Host: a.Host, Operation: kmsg.ACLOperation(a.Operation), PermissionType: kmsg.ACLPermissionType(a.Permission),
+			ResourceType:        kmsg.ACLResourceType(a.Resource),
+			ResourceName:        a.Name,
+			ResourcePatternType: kmsg.ACLResourcePatternType(a.Pattern),
+			Principal:           a.Principal,
+			Host:                a.Host,
+			Operation:           kmsg.ACLOperation(a.Operation),
+			PermissionType:      kmsg.ACLPermissionType(a.Permission),
 		})
 	}
 	resp, err := req.RequestWith(ctx, conn)
@@ -126,7 +134,10 @@ func newRevokeCommand(c *client.Flags) *cobra.Command {
 		all, allowLockout bool
 	)
 	cmd := &cobra.Command{
-		Use: "revoke", Short: "Delete ACLs", Long: revokeHelp, Args: usage.ExactArgs(0, "no argument"),
+		Use:   "revoke",
+		Short: "Delete ACLs",
+		Long:  revokeHelp,
+		Args:  usage.ExactArgs(0, "no argument"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			filters, err := r.revokeFilters(all)
 			if err != nil {
@@ -188,8 +199,13 @@ func deleteACLs(ctx context.Context, conn *client.Connection, filters []access.F
 		for _, a := range r.MatchingACLs {
 			err = cmp.Or(err, client.ResponseError(a.ErrorCode, a.ErrorMessage))
 			deleted = append(deleted, access.ACL{
-				Resource: access.ResourceType(a.ResourceType), Pattern: access.PatternType(a.ResourcePatternType), Name: a.ResourceName,
-				Principal: a.Principal, Host: a.Host, Operation: access.Operation(a.Operation), Permission: access.Permission(a.PermissionType),
+				Resource:   access.ResourceType(a.ResourceType),
+				Pattern:    access.PatternType(a.ResourcePatternType),
+				Name:       a.ResourceName,
+				Principal:  a.Principal,
+				Host:       a.Host,
+				Operation:  access.Operation(a.Operation),
+				Permission: access.Permission(a.PermissionType),
 			})
 		}
 	}

@@ -32,7 +32,10 @@ func newExplainCommand(c *client.Flags) *cobra.Command {
 		operation, host string
 	)
 	cmd := &cobra.Command{
-		Use: "explain", Short: "Name the rule that allows or denies a right", Long: explainHelp, Args: usage.ExactArgs(0, "no argument"),
+		Use:   "explain",
+		Short: "Name the rule that allows or denies a right",
+		Long:  explainHelp,
+		Args:  usage.ExactArgs(0, "no argument"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			q, err := s.authorizerQuestion(operation, host)
 			if err != nil {
@@ -119,7 +122,13 @@ func printExplanation(c *client.Flags, q authorizer.Question, e report.ACLDecisi
 // allowACLFor returns the ACL that grants a right from every host.
 func allowACLFor(q authorizer.Question) access.ACL {
 	return access.ACL{
-		Resource: q.Resource, Pattern: access.Literal, Name: q.Name, Principal: q.Principal, Host: access.Wildcard, Operation: q.Operation, Permission: access.Allow,
+		Resource:   q.Resource,
+		Pattern:    access.Literal,
+		Name:       q.Name,
+		Principal:  q.Principal,
+		Host:       access.Wildcard,
+		Operation:  q.Operation,
+		Permission: access.Allow,
 	}
 }
 

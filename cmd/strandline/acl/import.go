@@ -31,7 +31,10 @@ const maxImportBytes = 64 << 20
 func newImportCommand(c *client.Flags) *cobra.Command {
 	var o grantOptions
 	cmd := &cobra.Command{
-		Use: "import FILE", Short: "Create the ACLs of another cluster's list", Long: importHelp, Args: usage.ExactArgs(1, "one file, or -"),
+		Use:   "import FILE",
+		Short: "Create the ACLs of another cluster's list",
+		Long:  importHelp,
+		Args:  usage.ExactArgs(1, "one file, or -"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			in := os.Stdin
 			if args[0] != "-" {
@@ -84,9 +87,13 @@ func readACLsFromJSON(in io.Reader) ([]access.ACL, error) {
 
 func aclOf(r ops.Row) (access.ACL, error) {
 	a := access.ACL{
-		Resource: enumByName(r.Resource, access.Topic, access.User), Pattern: enumByName(r.Pattern, access.Literal, access.Prefixed),
-		Operation: enumByName(r.Operation, access.All, access.TwoPhaseCommit), Permission: enumByName(r.Permission, access.Deny, access.Allow),
-		Name: r.Name, Principal: r.Principal, Host: r.Host,
+		Resource:   enumByName(r.Resource, access.Topic, access.User),
+		Pattern:    enumByName(r.Pattern, access.Literal, access.Prefixed),
+		Operation:  enumByName(r.Operation, access.All, access.TwoPhaseCommit),
+		Permission: enumByName(r.Permission, access.Deny, access.Allow),
+		Name:       r.Name,
+		Principal:  r.Principal,
+		Host:       r.Host,
 	}
 	_, notRange := netip.ParsePrefix(r.Host)
 	for _, field := range []struct {

@@ -13,8 +13,13 @@ import (
 
 func TestListIsReadBack(t *testing.T) {
 	want := access.ACL{
-		Resource: access.TransactionalID, Pattern: access.Prefixed, Name: "pay-", Principal: "User:CN=a, O=b",
-		Host: "10.0.0.0/8", Operation: access.Write, Permission: access.Deny,
+		Resource:   access.TransactionalID,
+		Pattern:    access.Prefixed,
+		Name:       "pay-",
+		Principal:  "User:CN=a, O=b",
+		Host:       "10.0.0.0/8",
+		Operation:  access.Write,
+		Permission: access.Deny,
 	}
 	data, err := json.Marshal(ops.RowOf(&want))
 	require.NoError(t, err)

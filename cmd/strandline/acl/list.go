@@ -19,7 +19,10 @@ prefixed. With a principal, it also has the ACLs of User:*.`
 func newListCommand(c *client.Flags) *cobra.Command {
 	var s selectionFlags
 	cmd := &cobra.Command{
-		Use: "list", Short: "List ACLs", Long: listHelp, Args: usage.ExactArgs(0, "no argument"),
+		Use:   "list",
+		Short: "List ACLs",
+		Long:  listHelp,
+		Args:  usage.ExactArgs(0, "no argument"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var found []access.ACL
 			err := c.WithConn(cmd.Context(), func(ctx context.Context, conn *client.Connection) error {

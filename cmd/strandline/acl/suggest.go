@@ -27,7 +27,10 @@ commands before you run them.
 
 func newSuggestCommand(c *client.Flags) *cobra.Command {
 	return &cobra.Command{
-		Use: "suggest", Short: "Print the ACLs that denied requests would need", Long: suggestHelp, Args: usage.ExactArgs(0, "no argument"),
+		Use:   "suggest",
+		Short: "Print the ACLs that denied requests would need",
+		Long:  suggestHelp,
+		Args:  usage.ExactArgs(0, "no argument"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var missing report.MissingRights
 			if err := c.GetStatus(cmd.Context(), report.MissingRightsPath, &missing); err != nil {

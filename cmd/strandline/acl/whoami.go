@@ -15,8 +15,10 @@ import (
 // Whoami returns `strandline whoami`.
 func Whoami(c *client.Flags) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "whoami", Short: "Print your principal as the broker sees it", Args: usage.ExactArgs(0, "no argument"),
-		Long: "Print your principal and address as the broker sees them. ACLs must name these.\n\nThe command needs no right.",
+		Use:   "whoami",
+		Short: "Print your principal as the broker sees it",
+		Args:  usage.ExactArgs(0, "no argument"),
+		Long:  "Print your principal and address as the broker sees them. ACLs must name these.\n\nThe command needs no right.",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var me report.Whoami
 			if err := c.GetStatus(cmd.Context(), report.WhoamiPath, &me); err != nil {

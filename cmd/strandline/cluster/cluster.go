@@ -40,7 +40,10 @@ auto.rebalance.by=load does or does not act. A node's fields include:
 func newClusterStatus(c *client.Flags) *cobra.Command {
 	var check, ignoreBad bool
 	cmd := &cobra.Command{
-		Use: "status", Short: "Show the nodes, the controller and the partitions that need attention", Long: statusHelp, Args: usage.ExactArgs(0, "no argument"),
+		Use:   "status",
+		Short: "Show the nodes, the controller and the partitions that need attention",
+		Long:  statusHelp,
+		Args:  usage.ExactArgs(0, "no argument"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			status, err := clusterStatus(cmd.Context(), c)
 			switch {

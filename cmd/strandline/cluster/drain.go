@@ -19,7 +19,9 @@ import (
 func newDrain(c *client.Flags) *cobra.Command {
 	m := &moveCommand{Flags: c}
 	cmd := &cobra.Command{
-		Use: "drain ID", Short: "Move all replicas and the vote off a node, so that its machine may go", Args: usage.ExactArgs(1, "one node id"),
+		Use:   "drain ID",
+		Short: "Move all replicas and the vote off a node, so that its machine may go",
+		Args:  usage.ExactArgs(1, "one node id"),
 		Long: "Move all replicas and the vote off a node, so that its machine may go.\n\n" +
 			"The node may be running or dead. It gets no new replicas until --cancel or `cluster forget`.\n" +
 			"The command refuses at once if the other nodes cannot hold the replicas or take the vote.\n" + waitHelp,

@@ -57,8 +57,11 @@ type election struct {
 func newClusterElect(c *client.Flags) *cobra.Command {
 	f := &electFlags{Flags: c}
 	cmd := &cobra.Command{
-		Use: "elect TOPIC|--all", Short: "Elect the longest surviving replica of offline partitions", Long: electHelp, Args: usage.RequireTopicOrAllFlag(&f.all),
-		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd.Context(), args) },
+		Use:   "elect TOPIC|--all",
+		Short: "Elect the longest surviving replica of offline partitions",
+		Long:  electHelp,
+		Args:  usage.RequireTopicOrAllFlag(&f.all),
+		RunE:  func(cmd *cobra.Command, args []string) error { return f.run(cmd.Context(), args) },
 	}
 	cmd.Flags().Int32Var(&f.partition, "partition", -1, "only this partition of the topic (-1: all that are offline)")
 	cmd.Flags().BoolVar(&f.all, "all", false, "the offline partitions of all topics")
@@ -130,8 +133,15 @@ func chooseLeader(p report.Partition, abandonedBrokers []int32) (election, error
 		}
 	}
 	return election{
-		Topic: p.Topic, Partition: p.Partition, Leader: best.Broker, LastEpoch: best.LastEpoch, EndOffset: best.EndOffset, HoleAt: best.HoleAt, Protected: p.Protected,
-		LostFrom: max(best.EndOffset, p.RemoteEndOffset), nominee: api.LeaderCandidate{Leader: best.Broker, BrokerEpoch: best.BrokerEpoch, LeaderEpoch: p.LeaderEpoch},
+		Topic:     p.Topic,
+		Partition: p.Partition,
+		Leader:    best.Broker,
+		LastEpoch: best.LastEpoch,
+		EndOffset: best.EndOffset,
+		HoleAt:    best.HoleAt,
+		Protected: p.Protected,
+		LostFrom:  max(best.EndOffset, p.RemoteEndOffset),
+		nominee:   api.LeaderCandidate{Leader: best.Broker, BrokerEpoch: best.BrokerEpoch, LeaderEpoch: p.LeaderEpoch},
 	}, nil
 }
 

@@ -22,23 +22,29 @@ import (
 
 func newAddVoter(c *client.Flags) *cobra.Command {
 	return &cobra.Command{
-		Use: "add-voter ID@HOST:PORT", Short: "Make a running observer a voter of the metadata quorum", Args: usage.ExactArgs(1, "a node and its controller listener"),
-		RunE: func(cmd *cobra.Command, args []string) error { return addVoter(cmd.Context(), c, args[0]) },
+		Use:   "add-voter ID@HOST:PORT",
+		Short: "Make a running observer a voter of the metadata quorum",
+		Args:  usage.ExactArgs(1, "a node and its controller listener"),
+		RunE:  func(cmd *cobra.Command, args []string) error { return addVoter(cmd.Context(), c, args[0]) },
 	}
 }
 
 func newRemoveVoter(c *client.Flags) *cobra.Command {
 	return &cobra.Command{
-		Use: "remove-voter ID", Short: "Make a voter an observer; its broker is not affected", Args: usage.ExactArgs(1, "one node id"),
-		RunE: func(cmd *cobra.Command, args []string) error { return removeVoter(cmd.Context(), c, args[0]) },
+		Use:   "remove-voter ID",
+		Short: "Make a voter an observer; its broker is not affected",
+		Args:  usage.ExactArgs(1, "one node id"),
+		RunE:  func(cmd *cobra.Command, args []string) error { return removeVoter(cmd.Context(), c, args[0]) },
 	}
 }
 
 func newForgetCommand(c *client.Flags) *cobra.Command {
 	var force bool
 	cmd := &cobra.Command{
-		Use: "forget ID", Short: "Remove a node that will not return", Args: usage.ExactArgs(1, "one node id"),
-		RunE: func(cmd *cobra.Command, args []string) error { return forgetNode(cmd.Context(), c, args[0], force) },
+		Use:   "forget ID",
+		Short: "Remove a node that will not return",
+		Args:  usage.ExactArgs(1, "one node id"),
+		RunE:  func(cmd *cobra.Command, args []string) error { return forgetNode(cmd.Context(), c, args[0], force) },
 	}
 	cmd.Flags().BoolVar(&force, "force", false, "forget it although partitions still have replicas on it")
 	return cmd

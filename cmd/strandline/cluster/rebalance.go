@@ -21,7 +21,9 @@ func newRebalance(c *client.Flags) *cobra.Command {
 	m, execute := &moveCommand{Flags: c}, false
 	var by string
 	cmd := &cobra.Command{
-		Use: "rebalance", Short: "Even out replicas and leaders over the brokers", Args: usage.ExactArgs(0, "no argument"),
+		Use:   "rebalance",
+		Short: "Even out replicas and leaders over the brokers",
+		Args:  usage.ExactArgs(0, "no argument"),
 		Long: "Even out replicas and leaders over the brokers.\n\n" +
 			"Without --execute, the command only prints what would move, how many bytes and why.\n" +
 			"It first waits up to 15 s for a broker that is starting, and 3 s for a new one if nothing is to move.\n\n" +

@@ -66,8 +66,14 @@ func (f *consumeFlags) consumeInConsumerGroup(ctx context.Context, topic string)
 	}
 	begin := f.from.ClientOffset()
 	g := &groupReader{
-		consumeFlags: f, topic: topic, out: bufio.NewWriterSize(progress.StdoutForRecords(), 64<<10), open: open, from: from,
-		next: map[int32]kgo.EpochOffset{}, owned: map[int32]bool{}, since: time.Now(),
+		consumeFlags: f,
+		topic:        topic,
+		out:          bufio.NewWriterSize(progress.StdoutForRecords(), 64<<10),
+		open:         open,
+		from:         from,
+		next:         map[int32]kgo.EpochOffset{},
+		owned:        map[int32]bool{},
+		since:        time.Now(),
 	}
 	var joined atomic.Bool
 	assigned := func(_ context.Context, _ *kgo.Client, topics map[string][]int32) {

@@ -38,7 +38,9 @@ func readSettings(ctx context.Context, conn *client.Connection, group string) (a
 
 func newGroupConfigs(c *client.Flags) *cobra.Command {
 	return &cobra.Command{
-		Use: "configs GROUP", Short: "Show a group's settings", Args: requireOneGroupArg,
+		Use:   "configs GROUP",
+		Short: "Show a group's settings",
+		Args:  requireOneGroupArg,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var all []setting
 			err := c.WithConn(cmd.Context(), func(ctx context.Context, conn *client.Connection) (err error) {
@@ -68,7 +70,10 @@ working. ` + "`group configs`" + ` lists the keys with their values.
 func newGroupAlter(c *client.Flags) *cobra.Command {
 	var set, reset []string
 	cmd := &cobra.Command{
-		Use: "alter GROUP", Short: "Change a group's settings", Long: alterHelp, Args: requireOneGroupArg,
+		Use:   "alter GROUP",
+		Short: "Change a group's settings",
+		Long:  alterHelp,
+		Args:  requireOneGroupArg,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var changes []kmsg.IncrementalAlterConfigsRequestResourceConfig
 			for _, pair := range set {

@@ -20,8 +20,10 @@ import (
 
 func newGroupDelete(c *client.Flags) *cobra.Command {
 	return &cobra.Command{
-		Use: "delete GROUP...", Short: "Delete groups that have no members, with their offsets", Args: requireGroupArgs,
-		RunE: func(cmd *cobra.Command, args []string) error { return deleteGroups(cmd.Context(), c, args) },
+		Use:   "delete GROUP...",
+		Short: "Delete groups that have no members, with their offsets",
+		Args:  requireGroupArgs,
+		RunE:  func(cmd *cobra.Command, args []string) error { return deleteGroups(cmd.Context(), c, args) },
 	}
 }
 
@@ -56,8 +58,10 @@ type groupDeleteOffsetsFlags struct {
 func newGroupDeleteOffsets(c *client.Flags) *cobra.Command {
 	f := &groupDeleteOffsetsFlags{Flags: c}
 	cmd := &cobra.Command{
-		Use: "delete-offsets GROUP", Short: "Delete a group's offsets for topics that it no longer reads", Args: requireOneGroupArg,
-		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd.Context(), args[0]) },
+		Use:   "delete-offsets GROUP",
+		Short: "Delete a group's offsets for topics that it no longer reads",
+		Args:  requireOneGroupArg,
+		RunE:  func(cmd *cobra.Command, args []string) error { return f.run(cmd.Context(), args[0]) },
 	}
 	cmd.Flags().StringArrayVar(&f.topics, "topic", nil, "TOPIC, or TOPIC:0,1 for some partitions; repeatable")
 	return cmd

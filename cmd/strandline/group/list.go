@@ -35,7 +35,9 @@ type groupListFlags struct {
 func newGroupList(c *client.Flags) *cobra.Command {
 	f := &groupListFlags{Flags: c}
 	cmd := &cobra.Command{
-		Use: "list", Short: "List the groups with their type, state and lag", Args: usage.ExactArgs(0, "no argument"),
+		Use:   "list",
+		Short: "List the groups with their type, state and lag",
+		Args:  usage.ExactArgs(0, "no argument"),
 		Long: "List the groups with their type, state and lag.\n\n" +
 			"A group whose lag is denied or unavailable is still listed, and the exit code is 0. Each step of\n" +
 			"the lag waits for at most a sixth of --timeout. If a coordinator cannot list its groups, the\n" +

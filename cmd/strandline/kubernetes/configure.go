@@ -59,7 +59,9 @@ type lookup struct {
 func newConfigure() *cobra.Command {
 	var l lookup
 	cmd := &cobra.Command{
-		Use: "configure FILE", Short: "Write a broker's rack and external address to a properties file", Args: usage.ExactArgs(1, "one file"),
+		Use:   "configure FILE",
+		Short: "Write a broker's rack and external address to a properties file",
+		Args:  usage.ExactArgs(1, "one file"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			// A load balancer can take minutes. After the timeout, the pod's status shows the error and Kubernetes tries again.
 			ctx, cancel := context.WithTimeout(cmd.Context(), 5*time.Minute)

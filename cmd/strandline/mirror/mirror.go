@@ -48,7 +48,9 @@ func requestAction(ctx context.Context, c *client.Flags, path string, query url.
 
 func newCreate(c *client.Flags) *cobra.Command {
 	return withSettingFlags(&cobra.Command{
-		Use: "create NAME --source HOST:PORT", Short: "Start copying topics and group offsets from another cluster", Args: oneName,
+		Use:   "create NAME --source HOST:PORT",
+		Short: "Start copying topics and group offsets from another cluster",
+		Args:  oneName,
 		Long: "Start copying topics and group offsets from another cluster.\n\n" +
 			"The brokers read the source, so they must reach every address that it advertises. Nothing is written to it.\n" +
 			"The source's user needs Describe on the cluster and the groups, and Read and DescribeConfigs on the topics.\n" +
@@ -66,7 +68,9 @@ func newCreate(c *client.Flags) *cobra.Command {
 
 func newAlter(c *client.Flags) *cobra.Command {
 	return withSettingFlags(&cobra.Command{
-		Use: "alter NAME", Short: "Change what a mirror copies, its rate or its login", Args: oneName,
+		Use:   "alter NAME",
+		Short: "Change what a mirror copies, its rate or its login",
+		Args:  oneName,
 		Long: "Change what a mirror copies, its rate or its login. Settings without a flag stay.\n\n" +
 			"Stored credentials are never sent to a new address, so give --source-config again with --source or --schemas.\n" +
 			"--acls=false stops copying ACLs and keeps the copies.",
@@ -82,7 +86,9 @@ func newAlter(c *client.Flags) *cobra.Command {
 
 func newDelete(c *client.Flags) *cobra.Command {
 	return &cobra.Command{
-		Use: "delete NAME", Short: "Stop copying and forget the source's login; the topics stay read-only", Args: oneName,
+		Use:   "delete NAME",
+		Short: "Stop copying and forget the source's login; the topics stay read-only",
+		Args:  oneName,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := requestAction(cmd.Context(), c, report.DeleteMirrorPath, url.Values{"name": args}, nil, &struct{}{}); err != nil {
 				return err

@@ -57,7 +57,9 @@ func TestStatusText(t *testing.T) {
 	one := make([]mirror.PartitionLag, 1)
 	var out strings.Builder
 	require.NoError(t, printMirrors(&out, []mirror.Status{{
-		Name: "old", Settings: &mirror.Settings{Source: []string{"kafka:9092"}, Rate: 1 << 20}, SourceClusterID: "id",
+		Name:            "old",
+		Settings:        &mirror.Settings{Source: []string{"kafka:9092"}, Rate: 1 << 20},
+		SourceClusterID: "id",
 		Topics: []mirror.TopicStatus{
 			{Name: "a", State: mirror.TopicCopying, Lag: 7, LagSeconds: 61.5, Partitions: []mirror.PartitionLag{{Skipped: 3}}},
 			{Name: "b", State: mirror.TopicWaiting, Reason: "denied", Lag: -1, LagSeconds: -1, Partitions: one},

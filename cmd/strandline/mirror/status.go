@@ -23,7 +23,9 @@ const maxNamedTopics = 3
 func newStatus(c *client.Flags) *cobra.Command {
 	var topic string
 	cmd := &cobra.Command{
-		Use: "status [NAME]", Aliases: []string{"list", "describe"}, Short: "Show each mirror topic's lag, the groups that can move, and what is not copied",
+		Use:     "status [NAME]",
+		Aliases: []string{"list", "describe"},
+		Short:   "Show each mirror topic's lag, the groups that can move, and what is not copied",
 		Long: "Show each mirror topic's lag, the groups that can move, and what is not copied.\n" +
 			"In JSON, an unknown lag is -1.",
 		Example: "  strandline mirror status\n  strandline mirror status old --topic orders",

@@ -61,8 +61,11 @@ func TestUndecodableInputNeedsRaw(t *testing.T) {
 	var got []string
 	send := func(r *kgo.Record) { got = append(got, string(r.Value)) }
 	for in, want := range map[string]string{
-		saved.UTF16("a=1\r\n")[2:]: "line 1", saved.UTF16("Müller\n")[2:]: "line 1", saved.UTF16("1\n22\n")[2:]: "line 2",
-		"a\n" + saved.UTF16("bcde\r\n"): "line 2", "\xff\xfe\x00\x00\x31\x04\x00\x00": "UTF-32",
+		saved.UTF16("a=1\r\n")[2:]:         "line 1",
+		saved.UTF16("Müller\n")[2:]:        "line 1",
+		saved.UTF16("1\n22\n")[2:]:         "line 2",
+		"a\n" + saved.UTF16("bcde\r\n"):    "line 2",
+		"\xff\xfe\x00\x00\x31\x04\x00\x00": "UTF-32",
 	} {
 		require.ErrorContains(t, new(produceFlags).sendLines(t.Context(), "t", strings.NewReader(in), func(*kgo.Record) {}), want, "%q", in)
 	}

@@ -33,7 +33,10 @@ The login for URL is USER:PASSWORD@ in the URL, or comes from --source-config.`
 func newImport(c *client.Flags) *cobra.Command {
 	var file string
 	cmd := withRegistryAction(c, &cobra.Command{
-		Use: "import URL", Short: "Copy another registry, keeping ids and versions", Long: importHelp, Args: usage.ExactArgs(1, "the URL of a registry"),
+		Use:   "import URL",
+		Short: "Copy another registry, keeping ids and versions",
+		Long:  importHelp,
+		Args:  usage.ExactArgs(1, "the URL of a registry"),
 	}, func(ctx context.Context, s registrySession, args []string) error {
 		source, err := c.RegistryAt(args[0], file)
 		if err != nil {

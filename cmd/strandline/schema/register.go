@@ -133,8 +133,10 @@ func (s registrySession) addReferenceHint(ctx context.Context, schema sr.Schema,
 func newRegister(c *client.Flags) *cobra.Command {
 	var o schemaFileFlags
 	return o.addTo(withRegistryAction(c, &cobra.Command{
-		Use: "register SUBJECT FILE", Short: "Add a schema as a subject's next version", Args: usage.ExactArgs(2, "a subject and a file"),
-		Long: "Add a schema as a subject's next version. A schema that the subject has already\nkeeps its version and its id.\n\n" + fileHelp,
+		Use:   "register SUBJECT FILE",
+		Short: "Add a schema as a subject's next version",
+		Args:  usage.ExactArgs(2, "a subject and a file"),
+		Long:  "Add a schema as a subject's next version. A schema that the subject has already\nkeeps its version and its id.\n\n" + fileHelp,
 	}, func(ctx context.Context, s registrySession, args []string) error {
 		subject := args[0]
 		if name, _ := serde.SplitVersion(subject); name != subject {
@@ -162,8 +164,10 @@ const everyVersion = -2
 func newCheckCommand(c *client.Flags) *cobra.Command {
 	var o schemaFileFlags
 	return o.addTo(withRegistryAction(c, &cobra.Command{
-		Use: "check SUBJECT[:VERSION] FILE", Short: "Check that a schema is compatible with a subject", Args: usage.ExactArgs(2, "a subject and a file"),
-		Long: "Check a schema under the subject's compatibility level, and register nothing. The\ncommand prints each problem, and fails if there is one.\n\n" + fileHelp,
+		Use:   "check SUBJECT[:VERSION] FILE",
+		Short: "Check that a schema is compatible with a subject",
+		Args:  usage.ExactArgs(2, "a subject and a file"),
+		Long:  "Check a schema under the subject's compatibility level, and register nothing. The\ncommand prints each problem, and fails if there is one.\n\n" + fileHelp,
 	}, func(ctx context.Context, s registrySession, args []string) error {
 		subject, number := serde.SplitVersion(args[0])
 		if subject == args[0] {

@@ -104,7 +104,9 @@ func versionOf(s sr.SubjectSchema) version {
 func newList(c *client.Flags) *cobra.Command {
 	var deleted bool
 	cmd := withRegistryAction(c, &cobra.Command{
-		Use: "list [SUBJECT]", Short: "List the subjects with their latest version, or all versions of one", Args: atMostOneArg("at most one subject"),
+		Use:   "list [SUBJECT]",
+		Short: "List the subjects with their latest version, or all versions of one",
+		Args:  atMostOneArg("at most one subject"),
 	}, func(ctx context.Context, s registrySession, args []string) error {
 		rows, err := s.list(ctx, args, deleted)
 		if err != nil {
@@ -194,7 +196,10 @@ version. Records with its id may no longer decode.`
 func newDelete(c *client.Flags) *cobra.Command {
 	var permanent bool
 	cmd := withRegistryAction(c, &cobra.Command{
-		Use: "delete SUBJECT[:VERSION]", Short: "Delete a subject or one version", Long: deleteHelp, Args: usage.ExactArgs(1, "one subject"),
+		Use:   "delete SUBJECT[:VERSION]",
+		Short: "Delete a subject or one version",
+		Long:  deleteHelp,
+		Args:  usage.ExactArgs(1, "one subject"),
 	}, func(ctx context.Context, s registrySession, args []string) error {
 		subject, number := serde.SplitVersion(args[0])
 		versions, err := s.remove(ctx, subject, number, subject == args[0], sr.DeleteHow(permanent))

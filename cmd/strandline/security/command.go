@@ -47,7 +47,10 @@ func newInitCommand() *cobra.Command {
 	var o options
 	var nodes []string
 	cmd := &cobra.Command{
-		Use: "init [DIR]", Short: "Write a CA, certificates, node files and client files", Long: initHelp, Example: initExample,
+		Use:     "init [DIR]",
+		Short:   "Write a CA, certificates, node files and client files",
+		Long:    initHelp,
+		Example: initExample,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := o.applyArgs(args, nodes); err != nil {
 				return err

@@ -89,10 +89,19 @@ func TestRefusalsWriteNothing(t *testing.T) {
 	require.NoError(t, run(dir, "--node", "1=a"))
 	before := contents(t, dir)
 	for flag, want := range map[string]string{
-		"--node=1=b": "has node 1 at a:9092", "--node=1=a,b": "lacks the name b",
-		"--node=b": "want ID=HOST", "--node=3=0.0.0.0": "want ID=HOST", "--node=3=b:x": "want ID=HOST", "--node=3=b\nc=d": "want ID=HOST",
-		"--node=9=b": "same id", "--node=3=z:9094": "three ports", "--node-dir=etc": "absolute", "--days=0": "want 1 to",
-		"--client=../x": "letters", "--client=CA": "letters", "--client=strandline-node": "letters",
+		"--node=1=b":               "has node 1 at a:9092",
+		"--node=1=a,b":             "lacks the name b",
+		"--node=b":                 "want ID=HOST",
+		"--node=3=0.0.0.0":         "want ID=HOST",
+		"--node=3=b:x":             "want ID=HOST",
+		"--node=3=b\nc=d":          "want ID=HOST",
+		"--node=9=b":               "same id",
+		"--node=3=z:9094":          "three ports",
+		"--node-dir=etc":           "absolute",
+		"--days=0":                 "want 1 to",
+		"--client=../x":            "letters",
+		"--client=CA":              "letters",
+		"--client=strandline-node": "letters",
 	} {
 		require.ErrorContains(t, run(dir, "--node=9=z", flag), want)
 		require.Equal(t, before, contents(t, dir), flag)

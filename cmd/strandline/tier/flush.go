@@ -25,7 +25,9 @@ const flushPause = 200 * time.Millisecond
 
 func newTierFlush(c *client.Flags) *cobra.Command {
 	return &cobra.Command{
-		Use: "flush [TOPIC]", Short: "Write all records, the metadata and the group offsets to the object store now", Args: atMostOneTopic,
+		Use:   "flush [TOPIC]",
+		Short: "Write all records, the metadata and the group offsets to the object store now",
+		Args:  atMostOneTopic,
 		Long: "Write all records, the metadata and the group offsets to the object store now.\n\n" +
 			"The command returns once the store has every record that was decided before it, or those of TOPIC.\n" +
 			"It names what it could not cover. It exits with 1 if a partition has no leader, if an open transaction\n" +

@@ -28,7 +28,9 @@ func Command(c *client.Flags) *cobra.Command {
 	cmd.AddCommand(
 		newTierStatus(c),
 		&cobra.Command{
-			Use: "ls [TOPIC]", Short: "List the segments in the object store", Args: atMostOneTopic,
+			Use:   "ls [TOPIC]",
+			Short: "List the segments in the object store",
+			Args:  atMostOneTopic,
 			Long: "List the segments in the catalog, with the keys and offsets of their objects.\n" +
 				"A last offset of -1 is unknown.\n" +
 				"Rows come in pages, so a segment that changes meanwhile can be missing or appear twice.\n" +
@@ -43,7 +45,10 @@ func Command(c *client.Flags) *cobra.Command {
 func newTierStatus(c *client.Flags) *cobra.Command {
 	var file string
 	cmd := &cobra.Command{
-		Use: "status [TOPIC]", Short: "Show local and remote sizes, the next uploads and the cost a month", Long: tierStatusHelp(), Args: atMostOneTopic,
+		Use:   "status [TOPIC]",
+		Short: "Show local and remote sizes, the next uploads and the cost a month",
+		Long:  tierStatusHelp(),
+		Args:  atMostOneTopic,
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			var prices config.Prices
 			if cmd.Flags().Changed("prices") {

@@ -14,9 +14,13 @@ func TestAResizeWaitsForEveryIncompleteCopy(t *testing.T) {
 		": t-0 has no leader":               {leader: -1, replicas: []int32{1, 2}, isr: []int32{1, 2}},
 	} {
 		p.topic = "t"
-		r := replicationChange{topicFlags: &topicFlags{replication: 2}, name: "t", last: clusterLayout{racks: map[int32]string{1: "", 2: ""}, partitions: []*partitionAssignment{
-			&p, {topic: "t", partition: 1, leader: 1, replicas: []int32{1, 2}, isr: []int32{2, 1}}, {topic: "other", leader: -1, replicas: []int32{1, 3}},
-		}}}
+		r := replicationChange{
+			topicFlags: &topicFlags{replication: 2},
+			name:       "t",
+			last: clusterLayout{racks: map[int32]string{1: "", 2: ""}, partitions: []*partitionAssignment{
+				&p, {topic: "t", partition: 1, leader: 1, replicas: []int32{1, 2}, isr: []int32{2, 1}}, {topic: "other", leader: -1, replicas: []int32{1, 3}},
+			}},
+		}
 		require.Equal(t, []*partitionAssignment{&p}, r.pendingPartitions())
 		require.Equal(t, obstacle, r.pendingReason(r.pendingPartitions()))
 	}

@@ -42,7 +42,9 @@ func Command(c *client.Flags) *cobra.Command {
 	cmd := usage.AsCommandGroup(&cobra.Command{Use: "topic", Short: "Create, list, describe, alter, trim, restore and delete topics"})
 	c.AddTo(cmd)
 	create := &cobra.Command{
-		Use: "create NAME", Short: "Create a topic", Args: usage.ExactArgs(1, "one topic name"),
+		Use:   "create NAME",
+		Short: "Create a topic",
+		Args:  usage.ExactArgs(1, "one topic name"),
 		Long: "Create a topic.\n\n" +
 			"A warning says if the backup does not cover it. That check needs DescribeConfigs on the topic.",
 		RunE: func(cmd *cobra.Command, args []string) error { return f.create(cmd.Context(), args[0]) },
@@ -52,7 +54,9 @@ func Command(c *client.Flags) *cobra.Command {
 	create.Flags().StringArrayVar(&f.configs, "config", nil, configFlagHelp)
 	create.Flags().BoolVar(&f.ifNotExists, "if-not-exists", false, "succeed if the topic exists, and leave it as it is; the JSON field created is then false")
 	list := &cobra.Command{
-		Use: "list", Short: "List the topics with their partitions and sizes", Args: usage.ExactArgs(0, "no argument"),
+		Use:   "list",
+		Short: "List the topics with their partitions and sizes",
+		Args:  usage.ExactArgs(0, "no argument"),
 		Long: "List the topics with their partitions and sizes.\n\n" +
 			"The local size sums all replicas, and --sort size adds the remote size to it. Traffic is that\n" +
 			"of clients, without replication. Its JSON fields are inBytesPerSecond and outBytesPerSecond.",
@@ -63,14 +67,18 @@ func Command(c *client.Flags) *cobra.Command {
 	list.Flags().StringVar(&f.sort, "sort", "name", "`ORDER` of the topics: name, size, or traffic, which takes about 3 seconds to measure; size and traffic print their figures in a pipe too")
 	usage.SetFlagCompletions(list, "sort", "name", "size", "traffic")
 	describe := &cobra.Command{
-		Use: "describe NAME", Short: "Show a topic's retention settings, config overrides, offsets and sizes", Args: usage.ExactArgs(1, "one topic name"),
+		Use:   "describe NAME",
+		Short: "Show a topic's retention settings, config overrides, offsets and sizes",
+		Args:  usage.ExactArgs(1, "one topic name"),
 		Long: "Show a topic's retention settings, config overrides, offsets and sizes, and what retention\n" +
 			"or compaction does next. A partition's local size is its leader's; the replicas follow below.\n\n" +
 			"In JSON, unanswered names the brokers that did not answer, as it does for topic delete.",
 		RunE: func(cmd *cobra.Command, args []string) error { return f.describe(cmd.Context(), args[0]) },
 	}
 	alter := &cobra.Command{
-		Use: "alter NAME|--all", Short: "Change the partition count, the replication factor or configs", Args: usage.RequireTopicOrAllFlag(&f.all),
+		Use:   "alter NAME|--all",
+		Short: "Change the partition count, the replication factor or configs",
+		Args:  usage.RequireTopicOrAllFlag(&f.all),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			f.forever = !cmd.Flags().Changed("timeout")
 			return f.alter(cmd.Context(), strings.Join(args, ""), cmd.Flags().Changed("replication-factor"))
@@ -84,8 +92,10 @@ func Command(c *client.Flags) *cobra.Command {
 	alter.Flags().StringArrayVar(&f.configs, "config", nil, configFlagHelp)
 	alter.Flags().StringArrayVar(&f.delete, "delete-config", nil, "reset this `KEY` to its default; repeatable")
 	del := &cobra.Command{
-		Use: "delete NAME", Short: "Delete a topic and its objects in the tier", Args: usage.ExactArgs(1, "one topic name"),
-		Long: deleteHelp,
+		Use:   "delete NAME",
+		Short: "Delete a topic and its objects in the tier",
+		Args:  usage.ExactArgs(1, "one topic name"),
+		Long:  deleteHelp,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			f.forever = !cmd.Flags().Changed("timeout")
 			return f.remove(cmd.Context(), args[0])

@@ -56,7 +56,10 @@ var errAborting = &client.KafkaError{Kafka: kerr.ConcurrentTransactions, Sentenc
 func newTxnAbort(c *client.Flags) *cobra.Command {
 	a := &txnAbort{Flags: c, PartitionFilter: ops.PartitionFilter{Leader: -1}}
 	cmd := &cobra.Command{
-		Use: "abort [ID]", Short: "Abort an open or hanging transaction", Long: txnAbortHelp, Args: a.parse,
+		Use:   "abort [ID]",
+		Short: "Abort an open or hanging transaction",
+		Long:  txnAbortHelp,
+		Args:  a.parse,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := ops.WithCoordinatorRetries(cmd.Context(), a.Flags, a.step); err != nil {
 				return err
@@ -171,8 +174,10 @@ func (a *txnAbort) writeAbortMarker(ctx context.Context, conn *client.Connection
 		return cmp.Or(fenceProducer(ctx, conn, t.Owner), error(errAborting))
 	}
 	written, err := conn.Admin().WriteTxnMarkers(ctx, kadm.TxnMarkers{
-		ProducerID: t.ProducerID, ProducerEpoch: t.ProducerEpoch, CoordinatorEpoch: max(t.CoordinatorEpoch, 0),
-		Topics: kadm.TopicsSet{t.Topic: {t.Partition: {}}},
+		ProducerID:       t.ProducerID,
+		ProducerEpoch:    t.ProducerEpoch,
+		CoordinatorEpoch: max(t.CoordinatorEpoch, 0),
+		Topics:           kadm.TopicsSet{t.Topic: {t.Partition: {}}},
 	})
 	written.EachPartition(func(p kadm.TxnMarkersPartitionResponse) { err = cmp.Or(err, p.Err) })
 	a.result.Outcome = "aborted"

@@ -26,8 +26,10 @@ type txnHangingFlags struct {
 func newTxnFindHanging(c *client.Flags) *cobra.Command {
 	f := &txnHangingFlags{Flags: c}
 	cmd := &cobra.Command{
-		Use: "find-hanging", Short: "Find open transactions that no coordinator is going to end", Args: usage.ExactArgs(0, "no argument"),
-		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd.Context()) },
+		Use:   "find-hanging",
+		Short: "Find open transactions that no coordinator is going to end",
+		Args:  usage.ExactArgs(0, "no argument"),
+		RunE:  func(cmd *cobra.Command, _ []string) error { return f.run(cmd.Context()) },
 	}
 	fl := cmd.Flags()
 	fl.StringVar(&f.Topic, "topic", "", "search this topic only")

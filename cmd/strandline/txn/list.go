@@ -41,7 +41,9 @@ type txnListFlags struct {
 func newTxnList(c *client.Flags) *cobra.Command {
 	f := &txnListFlags{Flags: c}
 	cmd := &cobra.Command{
-		Use: "list", Short: "List the transactional ids with their state", Args: usage.ExactArgs(0, "no argument"),
+		Use:   "list",
+		Short: "List the transactional ids with their state",
+		Args:  usage.ExactArgs(0, "no argument"),
 		Long: "List the transactional ids with their state. -o json prints one object a line.\n\n" +
 			"If a coordinator is missing, the command prints what the others know and exits with 1.",
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd.Context()) },
@@ -101,7 +103,9 @@ func (f *txnListFlags) run(ctx context.Context) error {
 
 func newTxnDescribe(c *client.Flags) *cobra.Command {
 	return &cobra.Command{
-		Use: "describe ID", Short: "Show a transactional id's state, timeout and partitions", Args: requireOneTxnID,
+		Use:   "describe ID",
+		Short: "Show a transactional id's state, timeout and partitions",
+		Args:  requireOneTxnID,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return ops.WithCoordinatorRetries(cmd.Context(), c, func(ctx context.Context, conn *client.Connection) error {
 				d, err := ops.DescribeTxn(ctx, conn, args[0])

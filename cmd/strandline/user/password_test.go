@@ -25,8 +25,13 @@ func TestAPasswordFileIsReadLikeAConfigurationFile(t *testing.T) {
 
 func TestARefusedPasswordNamesTheCause(t *testing.T) {
 	for in, cause := range map[string]string{
-		"": "is empty", "\xef\xbb\xbf\r\n": "is empty", "a\nb\n": "has 2 lines", "abc\x00": "NUL", "\xff\xfe\x00\x00a\x00\x00\x00": "UTF-32",
-		strings.Repeat("a", passwordMaxBytes+1): "is longer", "a" + strings.Repeat("\n", fileMaxBytes) + "b": "is longer",
+		"":                                      "is empty",
+		"\xef\xbb\xbf\r\n":                      "is empty",
+		"a\nb\n":                                "has 2 lines",
+		"abc\x00":                               "NUL",
+		"\xff\xfe\x00\x00a\x00\x00\x00":         "UTF-32",
+		strings.Repeat("a", passwordMaxBytes+1): "is longer",
+		"a" + strings.Repeat("\n", fileMaxBytes) + "b": "is longer",
 	} {
 		_, err := passwordFrom(strings.NewReader(in))
 		require.ErrorContains(t, err, cause)

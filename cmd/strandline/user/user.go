@@ -58,7 +58,11 @@ func newSetCommand(c *client.Flags) *cobra.Command {
 		iterations int32
 	)
 	cmd := &cobra.Command{
-		Use: "set NAME", Aliases: []string{"create"}, Short: "Create a user or replace its password", Long: setHelp, Args: requireOneName,
+		Use:     "set NAME",
+		Aliases: []string{"create"},
+		Short:   "Create a user or replace its password",
+		Long:    setHelp,
+		Args:    requireOneName,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if iterations < access.MinIterations || iterations > access.MaxIterations {
 				return usage.Errorf("--iterations: want %d to %d", access.MinIterations, access.MaxIterations)
@@ -118,7 +122,9 @@ func alterSCRAMCredentials(ctx context.Context, conn *client.Connection, req kms
 
 func newDeleteCommand(c *client.Flags) *cobra.Command {
 	return &cobra.Command{
-		Use: "delete NAME", Short: "Delete a user; its ACLs and quotas stay", Args: requireOneName,
+		Use:   "delete NAME",
+		Short: "Delete a user; its ACLs and quotas stay",
+		Args:  requireOneName,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			found := false
 			if err := c.WithConn(cmd.Context(), func(ctx context.Context, conn *client.Connection) error {
@@ -145,7 +151,9 @@ func newDeleteCommand(c *client.Flags) *cobra.Command {
 
 func newListCommand(c *client.Flags) *cobra.Command {
 	return &cobra.Command{
-		Use: "list", Short: "List the users with their mechanisms", Args: usage.ExactArgs(0, "no argument"),
+		Use:   "list",
+		Short: "List the users with their mechanisms",
+		Args:  usage.ExactArgs(0, "no argument"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			rows, err := ops.List(cmd.Context(), c)
 			if err != nil {

@@ -40,9 +40,15 @@ type batch struct {
 func newBatch(from origin, first history.ID, records []kmsg.Record) batch {
 	now := time.Now().UnixMilli()
 	head := kmsg.RecordBatch{
-		Magic: 2, PartitionLeaderEpoch: -1, FirstTimestamp: now, MaxTimestamp: now,
-		NumRecords: int32(len(records)), LastOffsetDelta: int32(len(records) - 1),
-		ProducerID: from.id, ProducerEpoch: from.epoch, FirstSequence: from.sequence,
+		Magic:                2,
+		PartitionLeaderEpoch: -1,
+		FirstTimestamp:       now,
+		MaxTimestamp:         now,
+		NumRecords:           int32(len(records)),
+		LastOffsetDelta:      int32(len(records) - 1),
+		ProducerID:           from.id,
+		ProducerEpoch:        from.epoch,
+		FirstSequence:        from.sequence,
 	}
 	if from.txn != 0 {
 		head.Attributes = transactionalFlag

@@ -84,8 +84,13 @@ func RunMirror(plan Plan, cluster Mirrorable, recorder *history.Recorder) {
 	targetPlan.Nodes, targetPlan.Flushed, targetPlan.Transactions = pick[int32](plan.rand(15), 3, 3, 4), false, false
 	target := cluster.Target(targetPlan, targetHistory)
 	m := &mirrorRun{
-		source: newRun(plan, cluster, recorder), target: newRun(targetPlan, target, targetHistory),
-		link: cluster, operator: newClient(target), rng: plan.rand(16), failsOver: plan.Seed%3 == 2, stopped: map[string]string{},
+		source:    newRun(plan, cluster, recorder),
+		target:    newRun(targetPlan, target, targetHistory),
+		link:      cluster,
+		operator:  newClient(target),
+		rng:       plan.rand(16),
+		failsOver: plan.Seed%3 == 2,
+		stopped:   map[string]string{},
 	}
 	m.operator.answerMax = mirrorActionMax
 	defer m.source.admin.close()

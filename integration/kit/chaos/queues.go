@@ -167,7 +167,11 @@ func (s *sharer) heartbeat(w *worker) error {
 	}
 	s.id, s.heartbeatAt = cmp.Or(s.id, fmt.Sprintf("%016x", w.rng.Uint64())), time.Now()
 	req := &kmsg.ShareGroupHeartbeatRequest{
-		Version: 1, GroupID: shareGroups[s.level], MemberID: s.id, MemberEpoch: s.memberEpoch, SubscribedTopicNames: []string{w.p.name},
+		Version:              1,
+		GroupID:              shareGroups[s.level],
+		MemberID:             s.id,
+		MemberEpoch:          s.memberEpoch,
+		SubscribedTopicNames: []string{w.p.name},
 	}
 	resp, err := ask(w.client, w.run.named(offsetsTopic).placement().Leader, req, func(r *kmsg.ShareGroupHeartbeatResponse) int16 { return r.ErrorCode })
 	if err != nil {
@@ -199,9 +203,17 @@ func (s *sharer) fetch(w *worker) error {
 		part.AcknowledgementBatches = append(part.AcknowledgementBatches, kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch(b))
 	}
 	req := &kmsg.ShareFetchRequest{
-		Version: 2, GroupID: &shareGroups[s.level], MemberID: &s.id, ShareSessionEpoch: s.epoch, MaxWaitMillis: 300, MinBytes: 1,
-		MaxBytes: pick[int32](w.rng, 300, 8<<10, 8<<10), MaxRecords: pick[int32](w.rng, 2, 20, 500), BatchSize: 500, ShareAcquireMode: pick[int8](w.rng, 0, 1),
-		Topics: []kmsg.ShareFetchRequestTopic{{TopicID: s.topic, Partitions: []kmsg.ShareFetchRequestTopicPartition{part}}},
+		Version:           2,
+		GroupID:           &shareGroups[s.level],
+		MemberID:          &s.id,
+		ShareSessionEpoch: s.epoch,
+		MaxWaitMillis:     300,
+		MinBytes:          1,
+		MaxBytes:          pick[int32](w.rng, 300, 8<<10, 8<<10),
+		MaxRecords:        pick[int32](w.rng, 2, 20, 500),
+		BatchSize:         500,
+		ShareAcquireMode:  pick[int8](w.rng, 0, 1),
+		Topics:            []kmsg.ShareFetchRequestTopic{{TopicID: s.topic, Partitions: []kmsg.ShareFetchRequestTopicPartition{part}}},
 	}
 	s.held = nil
 	resp, err := ask(w.client, s.node, req, func(r *kmsg.ShareFetchResponse) int16 { return r.ErrorCode })
@@ -228,8 +240,14 @@ func (s *sharer) take(w *worker, answer kmsg.ShareFetchResponseTopicPartition, a
 	}
 	for _, a := range answer.AcquiredRecords {
 		e := history.Event{
-			Kind: []history.Kind{history.Delivered, history.DeliveredCommitted}[s.level], Node: s.node, Group: shareGroups[s.level],
-			Offset: a.FirstOffset, End: a.LastOffset + 1, Deliveries: a.DeliveryCount, Asked: asked, Text: s.id,
+			Kind:       []history.Kind{history.Delivered, history.DeliveredCommitted}[s.level],
+			Node:       s.node,
+			Group:      shareGroups[s.level],
+			Offset:     a.FirstOffset,
+			End:        a.LastOffset + 1,
+			Deliveries: a.DeliveryCount,
+			Asked:      asked,
+			Text:       s.id,
 		}
 		for offset := e.Offset; offset < e.End; offset++ {
 			h := holding{offset: offset, deliveries: a.DeliveryCount}
@@ -302,7 +320,11 @@ func (s *sharer) acknowledge(w *worker, renew, last bool) error {
 		s.epoch = -1 // conclude makes that 0
 	}
 	req := &kmsg.ShareAcknowledgeRequest{
-		Version: 2, GroupID: &shareGroups[s.level], MemberID: &s.id, ShareSessionEpoch: s.epoch, IsRenewAck: renew,
+		Version:           2,
+		GroupID:           &shareGroups[s.level],
+		MemberID:          &s.id,
+		ShareSessionEpoch: s.epoch,
+		IsRenewAck:        renew,
 		Topics: []kmsg.ShareAcknowledgeRequestTopic{
 			{TopicID: s.topic, Partitions: []kmsg.ShareAcknowledgeRequestTopicPartition{{AcknowledgementBatches: s.judge(w, renew)}}},
 		},
@@ -368,8 +390,11 @@ func deadLetterIn(list []kgo.RecordHeader) history.DeadLetter {
 	offset, _ := strconv.ParseInt(headers[prefix+"offset"], 10, 64) // the checker finds a wrong number
 	deliveries, _ := strconv.ParseInt(headers[prefix+"delivery.count"], 10, 16)
 	return history.DeadLetter{
-		Group: headers[prefix+"group"], Topic: headers[prefix+"topic"], Offset: offset, Deliveries: int16(deliveries),
-		Rejected: headers[prefix+"message"] == "Offset rejected by client.",
+		Group:      headers[prefix+"group"],
+		Topic:      headers[prefix+"topic"],
+		Offset:     offset,
+		Deliveries: int16(deliveries),
+		Rejected:   headers[prefix+"message"] == "Offset rejected by client.",
 	}
 }
 

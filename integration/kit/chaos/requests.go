@@ -69,9 +69,14 @@ func (c *client) producerID(node int32) (int64, error) {
 }
 
 func produceRequest(topic string, acks int16, batch []byte) *kmsg.ProduceRequest {
-	return &kmsg.ProduceRequest{Version: 9, Acks: acks, TimeoutMillis: brokerTimeoutMs, Topics: []kmsg.ProduceRequestTopic{
-		{Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch}}},
-	}}
+	return &kmsg.ProduceRequest{
+		Version:       9,
+		Acks:          acks,
+		TimeoutMillis: brokerTimeoutMs,
+		Topics: []kmsg.ProduceRequestTopic{
+			{Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch}}},
+		},
+	}
 }
 
 func (c *client) fetch(level isolation, node, epoch int32, topic string, offset int64) (*kmsg.FetchResponseTopicPartition, error) {
@@ -92,9 +97,14 @@ func (c *client) listOffset(at placement, topic string, timestamp int64) (int64,
 }
 
 func (c *client) listOffsetAs(level isolation, at placement, topic string, timestamp int64) (int64, error) {
-	req := &kmsg.ListOffsetsRequest{Version: 9, IsolationLevel: int8(level), ReplicaID: -1, Topics: []kmsg.ListOffsetsRequestTopic{
-		{Topic: topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{CurrentLeaderEpoch: at.LeaderEpoch, Timestamp: timestamp}}},
-	}}
+	req := &kmsg.ListOffsetsRequest{
+		Version:        9,
+		IsolationLevel: int8(level),
+		ReplicaID:      -1,
+		Topics: []kmsg.ListOffsetsRequestTopic{
+			{Topic: topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{CurrentLeaderEpoch: at.LeaderEpoch, Timestamp: timestamp}}},
+		},
+	}
 	resp, err := ask(c, at.Leader, req, func(r *kmsg.ListOffsetsResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode })
 	if err != nil {
 		return 0, err
@@ -108,9 +118,13 @@ func (c *client) epochEnd(at placement, topic string, epoch int32) (int64, error
 }
 
 func (c *client) epochEndAs(replica int32, at placement, topic string, epoch int32) (int64, error) {
-	req := &kmsg.OffsetForLeaderEpochRequest{Version: 4, ReplicaID: replica, Topics: []kmsg.OffsetForLeaderEpochRequestTopic{
-		{Topic: topic, Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{{CurrentLeaderEpoch: at.LeaderEpoch, LeaderEpoch: epoch}}},
-	}}
+	req := &kmsg.OffsetForLeaderEpochRequest{
+		Version:   4,
+		ReplicaID: replica,
+		Topics: []kmsg.OffsetForLeaderEpochRequestTopic{
+			{Topic: topic, Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{{CurrentLeaderEpoch: at.LeaderEpoch, LeaderEpoch: epoch}}},
+		},
+	}
 	resp, err := ask(c, at.Leader, req, func(r *kmsg.OffsetForLeaderEpochResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode })
 	if err != nil {
 		return 0, err
@@ -119,9 +133,13 @@ func (c *client) epochEndAs(replica int32, at placement, topic string, epoch int
 }
 
 func (c *client) deleteRecords(node int32, topic string, below int64) error {
-	req := &kmsg.DeleteRecordsRequest{Version: 2, TimeoutMillis: brokerTimeoutMs, Topics: []kmsg.DeleteRecordsRequestTopic{
-		{Topic: topic, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: below}}},
-	}}
+	req := &kmsg.DeleteRecordsRequest{
+		Version:       2,
+		TimeoutMillis: brokerTimeoutMs,
+		Topics: []kmsg.DeleteRecordsRequestTopic{
+			{Topic: topic, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: below}}},
+		},
+	}
 	_, err := ask(c, node, req, func(r *kmsg.DeleteRecordsResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode })
 	return err
 }
@@ -133,9 +151,14 @@ func (c *client) findCoordinator(node int32, kind int8) error {
 }
 
 func (c *client) commit(node int32, topic string, offset int64) error {
-	req := &kmsg.OffsetCommitRequest{Version: 8, Group: group, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{
-		{Topic: topic, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: -1}}},
-	}}
+	req := &kmsg.OffsetCommitRequest{
+		Version:    8,
+		Group:      group,
+		Generation: -1,
+		Topics: []kmsg.OffsetCommitRequestTopic{
+			{Topic: topic, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: -1}}},
+		},
+	}
 	_, err := ask(c, node, req, func(r *kmsg.OffsetCommitResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode })
 	return err
 }
@@ -172,8 +195,10 @@ const (
 
 func (c *client) elect(node int32, topic string, electionType int8) error {
 	req := &kmsg.ElectLeadersRequest{
-		Version: 2, ElectionType: electionType, TimeoutMillis: brokerTimeoutMs,
-		Topics: []kmsg.ElectLeadersRequestTopic{{Topic: topic, Partitions: []int32{0}}},
+		Version:       2,
+		ElectionType:  electionType,
+		TimeoutMillis: brokerTimeoutMs,
+		Topics:        []kmsg.ElectLeadersRequestTopic{{Topic: topic, Partitions: []int32{0}}},
 	}
 	resp, err := ask(c, node, req, func(r *kmsg.ElectLeadersResponse) int16 { return r.ErrorCode })
 	if err != nil {

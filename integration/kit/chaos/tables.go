@@ -259,9 +259,13 @@ func (e episode) depose(cast []int32) {
 func (e episode) interruptRewrite() {
 	e = e.aroundTable(func(p *partition) bool { return p.tiered || p.switched.Load() > 0 })
 	cast := e.cast()
-	e.inject(Fault{Kind: Hold, Node: cast[0], Step: pick(e.rng,
-		compaction.StepIndexed, compaction.StepFiltered, compaction.StepAnnounced, compaction.StepUploaded, compaction.StepUploaded,
-		compaction.StepSwapped, compaction.StepReindexed, compaction.StepCleanPoint)})
+	e.inject(Fault{
+		Kind: Hold,
+		Node: cast[0],
+		Step: pick(e.rng,
+			compaction.StepIndexed, compaction.StepFiltered, compaction.StepAnnounced, compaction.StepUploaded, compaction.StepUploaded,
+			compaction.StepSwapped, compaction.StepReindexed, compaction.StepCleanPoint),
+	})
 	switch e.rng.IntN(6) {
 	case 0:
 		_ = e.switchNext(e.admin, e.reachable(), e.p)

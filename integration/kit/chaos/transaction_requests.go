@@ -43,7 +43,11 @@ func (s session) produceRequest(topic string, batch []byte) kmsg.Request {
 
 func (c *client) initSession(node int32, s session, timeout time.Duration) (session, error) {
 	req := &kmsg.InitProducerIDRequest{
-		Version: 5, TransactionalID: &s.name, TransactionTimeoutMillis: int32(timeout.Milliseconds()), ProducerID: s.id, ProducerEpoch: s.epoch,
+		Version:                  5,
+		TransactionalID:          &s.name,
+		TransactionTimeoutMillis: int32(timeout.Milliseconds()),
+		ProducerID:               s.id,
+		ProducerEpoch:            s.epoch,
 	}
 	resp, err := ask(c, node, req, func(r *kmsg.InitProducerIDResponse) int16 { return r.ErrorCode })
 	if err != nil {
@@ -74,7 +78,12 @@ func (c *client) addOffsets(node int32, s session, group string) error {
 
 func (c *client) commitInTransaction(node int32, s session, group, topic string, offset int64) error {
 	req := &kmsg.TxnOffsetCommitRequest{
-		Version: s.version(4, 5), TransactionalID: s.name, ProducerID: s.id, ProducerEpoch: s.epoch, Group: group, Generation: -1,
+		Version:         s.version(4, 5),
+		TransactionalID: s.name,
+		ProducerID:      s.id,
+		ProducerEpoch:   s.epoch,
+		Group:           group,
+		Generation:      -1,
 		Topics: []kmsg.TxnOffsetCommitRequestTopic{
 			{Topic: topic, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: -1}}},
 		},

@@ -10,14 +10,25 @@ import (
 
 // contents are the records of the cases, by letter. K is the tombstone of k and l.
 var contents = map[rune]Content{
-	'a': {ID: ID{1, 1}}, 'b': {ID: ID{1, 2}}, 'c': {ID: ID{1, 3}}, 'x': {ID: ID{2, 1}},
-	'k': {ID: ID{3, 1}, Key: "k"}, 'l': {ID: ID{3, 2}, Key: "k"},
-	'K': {ID: ID{3, 3}, Key: "k", Tombstone: true}, 'm': {ID: ID{3, 4}, Key: "m"},
-	'n': {ID: ID{3, 5}, Key: "n"}, 'o': {ID: ID{3, 6}, Key: "m"}, 'M': {ID: ID{3, 7}, Key: "m", Tombstone: true},
+	'a': {ID: ID{1, 1}},
+	'b': {ID: ID{1, 2}},
+	'c': {ID: ID{1, 3}},
+	'x': {ID: ID{2, 1}},
+	'k': {ID: ID{3, 1}, Key: "k"},
+	'l': {ID: ID{3, 2}, Key: "k"},
+	'K': {ID: ID{3, 3}, Key: "k", Tombstone: true},
+	'm': {ID: ID{3, 4}, Key: "m"},
+	'n': {ID: ID{3, 5}, Key: "n"},
+	'o': {ID: ID{3, 6}, Key: "m"},
+	'M': {ID: ID{3, 7}, Key: "m", Tombstone: true},
 	'?': {ID: ID{1, 1}, Sum: 1},
 	// Transaction 1 and its markers.
-	't': {ID: ID{4, 1}, Txn: 1}, 'u': {ID: ID{4, 2}, Txn: 1}, '+': {Marker: "commit"}, '-': {Marker: "abort"},
-	'v': {ID: ID{4, 3}, Txn: 1, Key: "k"}, 'V': {ID: ID{4, 4}, Txn: 1, Key: "k", Tombstone: true},
+	't': {ID: ID{4, 1}, Txn: 1},
+	'u': {ID: ID{4, 2}, Txn: 1},
+	'+': {Marker: "commit"},
+	'-': {Marker: "abort"},
+	'v': {ID: ID{4, 3}, Txn: 1, Key: "k"},
+	'V': {ID: ID{4, 4}, Txn: 1, Key: "k", Tombstone: true},
 }
 
 // span is an event with a letter for each offset. A dot is an offset without a record.

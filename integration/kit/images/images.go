@@ -88,9 +88,17 @@ func (b *Builder) SetPartition(tp cluster.TopicPartition, p image.Partition) {
 
 func change(index int32, old *image.Partition, p image.Partition) command.PartitionChange {
 	return command.PartitionChange{
-		Partition: index, PartitionEpoch: old.PartitionEpoch + 1, LeaderEpoch: old.LeaderEpoch + 1, Leader: p.Leader, ISR: p.ISR,
+		Partition:      index,
+		PartitionEpoch: old.PartitionEpoch + 1,
+		LeaderEpoch:    old.LeaderEpoch + 1,
+		Leader:         p.Leader,
+		ISR:            p.ISR,
 		Layout: &command.Layout{
-			Replicas: p.Replicas, Dirs: make([]cluster.DirectoryID, len(p.Replicas)), Adding: p.Adding, Removing: p.Removing, MinISR: p.MinISR,
+			Replicas: p.Replicas,
+			Dirs:     make([]cluster.DirectoryID, len(p.Replicas)),
+			Adding:   p.Adding,
+			Removing: p.Removing,
+			MinISR:   p.MinISR,
 		},
 	}
 }

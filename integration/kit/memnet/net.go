@@ -42,8 +42,12 @@ type route struct {
 // New returns a network without machines, whose links have no delay.
 func New() *Net {
 	return &Net{
-		hosts: map[string]*Host{}, cut: map[link]bool{}, delays: map[link]time.Duration{},
-		dropped: map[route]bool{}, refused: map[link]bool{}, conns: map[*conn]struct{}{},
+		hosts:   map[string]*Host{},
+		cut:     map[link]bool{},
+		delays:  map[link]time.Duration{},
+		dropped: map[route]bool{},
+		refused: map[link]bool{},
+		conns:   map[*conn]struct{}{},
 	}
 }
 

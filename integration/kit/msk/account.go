@@ -159,8 +159,11 @@ func (a *Account) admit(r *http.Request, body string, form url.Values) error {
 		fmt.Fprintf(&headers, "%s:%s\n", name, r.Header.Get(name))
 	}
 	_, err := a.verify(signedRequest{
-		credential: parts[1], token: r.Header.Get("X-Amz-Security-Token"), date: r.Header.Get("X-Amz-Date"), signature: parts[3],
-		canonical: strings.Join([]string{r.Method, "/", "", headers.String(), parts[2], hash(body)}, "\n"),
+		credential: parts[1],
+		token:      r.Header.Get("X-Amz-Security-Token"),
+		date:       r.Header.Get("X-Amz-Date"),
+		signature:  parts[3],
+		canonical:  strings.Join([]string{r.Method, "/", "", headers.String(), parts[2], hash(body)}, "\n"),
 	}, "sts")
 	return err
 }

@@ -54,8 +54,11 @@ func (a *Account) checkLogin(host string, message []byte) (*key, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.verify(signedRequest{
-		credential: fields["x-amz-credential"], token: fields["x-amz-security-token"], date: fields["x-amz-date"], signature: fields["x-amz-signature"],
-		canonical: strings.Join([]string{"GET", "/", strings.ReplaceAll(query.Encode(), "+", "%20"), "host:" + host + "\n", "host", hash("")}, "\n"),
+		credential: fields["x-amz-credential"],
+		token:      fields["x-amz-security-token"],
+		date:       fields["x-amz-date"],
+		signature:  fields["x-amz-signature"],
+		canonical:  strings.Join([]string{"GET", "/", strings.ReplaceAll(query.Encode(), "+", "%20"), "host:" + host + "\n", "host", hash("")}, "\n"),
 	}, "kafka-cluster")
 }
 

@@ -90,8 +90,13 @@ func (c *Cluster) observeTopic(m *machine, node *serve.Node, topic *image.Topic,
 			state.Leader, state.LeaderEpoch, state.PartitionEpoch, state.Replicas, state.ISR, state.ELR, state.LastKnownELR)
 		m.process.Load().logger.Info("STATE of " + topic.Name + ": " + text)
 		c.history.Add(history.Event{
-			Kind: history.TierEnd, Partition: topic.Name, Node: m.id, Epoch: int32(state.LeaderEpoch), Text: text,
-			End: int64(summary.Readable().RemoteEnd), Generation: summary.Generation,
+			Kind:       history.TierEnd,
+			Partition:  topic.Name,
+			Node:       m.id,
+			Epoch:      int32(state.LeaderEpoch),
+			Text:       text,
+			End:        int64(summary.Readable().RemoteEnd),
+			Generation: summary.Generation,
 		})
 	}
 	if summary, _ := node.Catalog().Summary(tp); summary == seen.summary || summary.Importing() {

@@ -87,12 +87,17 @@ func (p *process) run(settings map[string]string) error {
 		return err
 	}
 	node, err := serve.Start(p.ctx, serve.Config{
-		Broker: broker, Version: p.version, Logger: p.logger, Network: p.host, Now: p.machine.now, RaftLimits: p.cluster.limits,
-		FS:       sizedDisk{disktest.NewFault(p.disk, p.onDiskCall), p.machine},
-		Store:    objstore.NewGuard(p.storeFaults, objstore.DefaultGuardConfig()),
-		Registry: p.metrics,
-		Hook:     p.onStep,
-		Failed:   func(err error) { p.die(chaos.Kill, err) },
+		Broker:     broker,
+		Version:    p.version,
+		Logger:     p.logger,
+		Network:    p.host,
+		Now:        p.machine.now,
+		RaftLimits: p.cluster.limits,
+		FS:         sizedDisk{disktest.NewFault(p.disk, p.onDiskCall), p.machine},
+		Store:      objstore.NewGuard(p.storeFaults, objstore.DefaultGuardConfig()),
+		Registry:   p.metrics,
+		Hook:       p.onStep,
+		Failed:     func(err error) { p.die(chaos.Kill, err) },
 	})
 	if err != nil {
 		return err

@@ -58,7 +58,11 @@ func (k *kit) start(id cluster.BrokerID) *Streams {
 	mesh.ResolveBrokers(endpoint)
 	mesh.Split(l, peer.InterBroker, peer.Guard{})
 	s := New(Config{
-		Mesh: mesh, Kind: testKind, BytesMax: testBytesMax, CallsMax: testCallsMax, Logger: slog.New(slog.DiscardHandler),
+		Mesh:     mesh,
+		Kind:     testKind,
+		BytesMax: testBytesMax,
+		CallsMax: testCallsMax,
+		Logger:   slog.New(slog.DiscardHandler),
 		Accept: func(ctx context.Context, from cluster.BrokerID) CallHandler {
 			return func(in *varint.Reader, reply func(BodyAppender)) {
 				text := in.String()

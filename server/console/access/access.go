@@ -28,12 +28,17 @@ var views = page.NewViews(files, nil)
 func Routes(mux *http.ServeMux) { mux.HandleFunc("GET "+page.Access.Path, serveAccess) }
 
 var userListing = page.TableSpec[user.Row]{
-	Noun: "user", Prefix: "user-", PerPage: 20, Text: func(u user.Row) string { return u.User },
+	Noun:    "user",
+	Prefix:  "user-",
+	PerPage: 20,
+	Text:    func(u user.Row) string { return u.User },
 	Columns: []page.Column[user.Row]{{Title: "User"}, {Title: "Mechanisms"}},
 }
 
 var aclListing = page.TableSpec[acl.Row]{
-	Noun: "ACL", Prefix: "acl-", Sort: "principal",
+	Noun:   "ACL",
+	Prefix: "acl-",
+	Sort:   "principal",
 	Text: func(a acl.Row) string {
 		return strings.Join([]string{a.Principal, a.Resource, a.Name, a.Pattern, a.Permission, a.Operation, a.Host}, " ")
 	},
@@ -46,7 +51,10 @@ var aclListing = page.TableSpec[acl.Row]{
 }
 
 var quotaListing = page.TableSpec[quota.Line]{
-	Noun: "quota", Prefix: "quota-", PerPage: 20, Text: func(q quota.Line) string { return q.Entity + " " + q.Key },
+	Noun:    "quota",
+	Prefix:  "quota-",
+	PerPage: 20,
+	Text:    func(q quota.Line) string { return q.Entity + " " + q.Key },
 	Columns: []page.Column[quota.Line]{{Title: "Applies to"}, {Title: "Quota"}, {Title: "Limit on each broker", Number: true}},
 }
 

@@ -70,8 +70,10 @@ type member struct {
 }
 
 var memberListing = page.TableSpec[member]{
-	Noun: "member", Sort: "client", Prefix: "m",
-	Text: func(m member) string { return m.ClientID + " " + m.MemberID + " " + m.Host },
+	Noun:   "member",
+	Sort:   "client",
+	Prefix: "m",
+	Text:   func(m member) string { return m.ClientID + " " + m.MemberID + " " + m.Host },
 	Columns: []page.Column[member]{
 		{Key: "client", Title: "Client", Compare: page.CompareBy(func(m member) string { return m.ClientID })},
 		{Key: "host", Title: "Host", Wide: true, Compare: page.CompareBy(func(m member) string { return m.Host })},
@@ -140,8 +142,12 @@ func serveGroup(w http.ResponseWriter, r *http.Request) {
 	}
 	offsets, members := groupListings(&g)
 	v := groupView{
-		Group: summarize(&g), Partitions: page.BuildTable(r, g.Offsets, offsets), Members: page.BuildTable(r, membersOf(&g), members),
-		AgesMax: group.MaxAgeProbes, ReadOnly: visit.FromRequest(r).ReadOnly, Command: groupCommand(r, "describe", name, "--members", "--offsets"),
+		Group:      summarize(&g),
+		Partitions: page.BuildTable(r, g.Offsets, offsets),
+		Members:    page.BuildTable(r, membersOf(&g), members),
+		AgesMax:    group.MaxAgeProbes,
+		ReadOnly:   visit.FromRequest(r).ReadOnly,
+		Command:    groupCommand(r, "describe", name, "--members", "--offsets"),
 	}
 	v.Group.abandoned = abandoned[name]
 	for _, o := range g.Offsets {

@@ -19,8 +19,13 @@ import (
 var files embed.FS
 
 var views = page.NewViews(files, template.FuncMap{
-	"known": output.IntUnlessNegative, "lagTime": ops.LagTimeText, "skipped": ops.SkippedText, "advice": ops.GroupAdvice,
-	"settings": ops.Settings, "sum": ops.Sum, "detachedText": func() string { return ops.DetachedText },
+	"known":        output.IntUnlessNegative,
+	"lagTime":      ops.LagTimeText,
+	"skipped":      ops.SkippedText,
+	"advice":       ops.GroupAdvice,
+	"settings":     ops.Settings,
+	"sum":          ops.Sum,
+	"detachedText": func() string { return ops.DetachedText },
 })
 
 // Routes registers the page.
@@ -29,7 +34,9 @@ func Routes(mux *http.ServeMux) { mux.HandleFunc("GET "+page.Mirrors.Path, serve
 var statesByUrgency = []mirror.TopicState{mirror.TopicStopped, mirror.TopicWaiting, mirror.TopicDetached, mirror.TopicCopying, mirror.TopicCaughtUp}
 
 var topicListing = page.TableSpec[mirror.TopicStatus]{
-	Noun: "topic", Sort: "state", Text: func(t mirror.TopicStatus) string { return t.Name },
+	Noun: "topic",
+	Sort: "state",
+	Text: func(t mirror.TopicStatus) string { return t.Name },
 	Columns: []page.Column[mirror.TopicStatus]{
 		{Key: "name", Title: "Topic", Compare: page.CompareBy(func(t mirror.TopicStatus) string { return t.Name })},
 		{Key: "state", Title: "State", Compare: page.CompareBy(func(t mirror.TopicStatus) int { return slices.Index(statesByUrgency, t.State) })},
@@ -40,7 +47,10 @@ var topicListing = page.TableSpec[mirror.TopicStatus]{
 }
 
 var groupListing = page.TableSpec[mirror.GroupStatus]{
-	Noun: "group", Prefix: "group-", Sort: "name", Text: func(g mirror.GroupStatus) string { return g.Name },
+	Noun:   "group",
+	Prefix: "group-",
+	Sort:   "name",
+	Text:   func(g mirror.GroupStatus) string { return g.Name },
 	Columns: []page.Column[mirror.GroupStatus]{
 		{Key: "name", Title: "Group", Compare: page.CompareBy(func(g mirror.GroupStatus) string { return g.Name })},
 		{Key: "state", Title: "Offsets", Compare: page.CompareBy(func(g mirror.GroupStatus) mirror.GroupState { return g.State })},

@@ -49,8 +49,10 @@ type view struct {
 }
 
 var unhealthyPartitionListing = page.TableSpec[report.Partition]{
-	Noun: "partition", Sort: "state", PerPage: 20,
-	Text: func(p report.Partition) string { return p.Topic },
+	Noun:    "partition",
+	Sort:    "state",
+	PerPage: 20,
+	Text:    func(p report.Partition) string { return p.Topic },
 	Columns: []page.Column[report.Partition]{
 		{Key: "topic", Title: "Topic", Compare: page.CompareBy(func(p report.Partition) string { return p.Topic })},
 		{Title: "Partition", Number: true},

@@ -57,13 +57,21 @@ func TestListFiltersSortsAndPages(t *testing.T) {
 	name := func(s string) string { return s }
 	list := func(query string) Table[string] {
 		return BuildTable(httptest.NewRequest(http.MethodGet, "/list?"+query, nil), rows, TableSpec[string]{
-			Noun: "word", Sort: "name", Text: name, PerPage: 2,
+			Noun:    "word",
+			Sort:    "name",
+			Text:    name,
+			PerPage: 2,
 			Columns: []Column[string]{{Key: "name", Compare: CompareBy(name)}, {Key: "size", Number: true, Compare: CompareBy(func(s string) int { return len(s) })}},
 		})
 	}
 	for query, want := range map[string]string{
-		"": "Ab aa", "sort=unknown&page=-1": "Ab aa", "page=2": "abb bb", "page=9223372036854775807": "c",
-		"sort=-size": "abb Ab", "q=B+a": "Ab abb", "q=none": "",
+		"":                         "Ab aa",
+		"sort=unknown&page=-1":     "Ab aa",
+		"page=2":                   "abb bb",
+		"page=9223372036854775807": "c",
+		"sort=-size":               "abb Ab",
+		"q=B+a":                    "Ab abb",
+		"q=none":                   "",
 	} {
 		require.Equal(t, want, strings.Join(list(query).Rows, " "), query)
 	}

@@ -85,8 +85,13 @@ func RenderError(w http.ResponseWriter, r *http.Request, section Section, err er
 	if r.Method == http.MethodGet && HTTPStatusOf(err) == http.StatusServiceUnavailable {
 		w.Header().Set("Refresh", "5")
 	}
-	layoutViews.Render(w, r, "failure", View{Title: newErrorBox(err).Title, Section: section, Status: HTTPStatusOf(err), Data: struct {
-		Section Section
-		Err     error
-	}{section, err}})
+	layoutViews.Render(w, r, "failure", View{
+		Title:   newErrorBox(err).Title,
+		Section: section,
+		Status:  HTTPStatusOf(err),
+		Data: struct {
+			Section Section
+			Err     error
+		}{section, err},
+	})
 }

@@ -20,8 +20,11 @@ const (
 
 // jqConditions holds the jq filter for each part of a record that scan.NewSearchFilter can search.
 var jqConditions = map[string]string{
-	"key": jqKeyContains, "value": jqValueContains, "header": jqHeaderContains, "exact": ".key != null and (.key | tostring) == $text",
-	"": jqKeyContains + " or " + jqValueContains + " or " + jqHeaderContains,
+	"key":    jqKeyContains,
+	"value":  jqValueContains,
+	"header": jqHeaderContains,
+	"exact":  ".key != null and (.key | tostring) == $text",
+	"":       jqKeyContains + " or " + jqValueContains + " or " + jqHeaderContains,
 }
 
 // consumeCommand returns the command that prints a list's records.

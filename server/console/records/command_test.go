@@ -17,9 +17,26 @@ func TestJQAgreesWithAFieldSearch(t *testing.T) {
 	}
 	const document = `{"id":7,"zip":"7","paid":true,"note":null,"lines":[{"sku":"tea"},{"sku":"cup"}],"grid":[[1],[2,3]],"map":{"5":"x"}}`
 	for text, want := range map[string]bool{
-		"id=7": true, `id="7"`: false, `id!="7"`: true, "id!=7.0": false, `zip="7"`: true, "zip>6": true, "id<inf": false, "paid>a": false, "paid=true": true,
-		"note=null": true, "missing=null": false, "missing!=1": false, "lines~tea": false, "lines.sku~up": true,
-		"lines[0].sku=tea": true, "lines[1].sku=tea": false, "lines[2]!=1": false, "grid[1][0]=2": true, "grid[0]=2": false, "map[5]=x": true,
+		"id=7":             true,
+		`id="7"`:           false,
+		`id!="7"`:          true,
+		"id!=7.0":          false,
+		`zip="7"`:          true,
+		"zip>6":            true,
+		"id<inf":           false,
+		"paid>a":           false,
+		"paid=true":        true,
+		"note=null":        true,
+		"missing=null":     false,
+		"missing!=1":       false,
+		"lines~tea":        false,
+		"lines.sku~up":     true,
+		"lines[0].sku=tea": true,
+		"lines[1].sku=tea": false,
+		"lines[2]!=1":      false,
+		"grid[1][0]=2":     true,
+		"grid[0]=2":        false,
+		"map[5]=x":         true,
 	} {
 		c, err := scan.ParseCondition(text)
 		require.NoError(t, err)

@@ -108,8 +108,12 @@ func sendRecords(records []scan.Record, d *decoder, send func(lines []byte) erro
 		}
 		key, value := decodedForExport(d, record.Key), decodedForExport(d, record.Value)
 		if err := consume.WriteJSON(&lines, kgo.Record{
-			Partition: record.Partition, Offset: record.Offset, Timestamp: time.UnixMilli(record.Timestamp),
-			Key: record.Key.Bytes, Value: record.Value.Bytes, Headers: headersOf(record),
+			Partition: record.Partition,
+			Offset:    record.Offset,
+			Timestamp: time.UnixMilli(record.Timestamp),
+			Key:       record.Key.Bytes,
+			Value:     record.Value.Bytes,
+			Headers:   headersOf(record),
 		}, key, value); err != nil {
 			return err
 		}

@@ -110,11 +110,19 @@ func serveList(w http.ResponseWriter, r *http.Request) {
 func newListView(q listRequest, t *scan.Topic, p scan.Page) listView {
 	backward := q.scanQuery().Backward
 	l := listView{
-		listRequest: q, Partitions: int64(t.Partitions), Records: slices.Clone(p.Records), Problems: groupPartitionErrors(p.Failed),
-		FollowLink: q.link("follow", "1"), Upward: backward != q.NewestFirst(),
-		Empty: !slices.ContainsFunc(t.Logs, func(log scan.Log) bool { return log.End > log.Start || log.Err != nil }),
-		Ended: p.Ending == scan.AtEnd, OutOfBytes: p.Ending == scan.OutOfBytes,
-		Bytes: q.bytes + p.Bytes, Passed: q.passed + p.Passed, Offsets: q.passed + p.Passed + p.Ahead, Found: q.found + int64(len(p.Records)),
+		listRequest: q,
+		Partitions:  int64(t.Partitions),
+		Records:     slices.Clone(p.Records),
+		Problems:    groupPartitionErrors(p.Failed),
+		FollowLink:  q.link("follow", "1"),
+		Upward:      backward != q.NewestFirst(),
+		Empty:       !slices.ContainsFunc(t.Logs, func(log scan.Log) bool { return log.End > log.Start || log.Err != nil }),
+		Ended:       p.Ending == scan.AtEnd,
+		OutOfBytes:  p.Ending == scan.OutOfBytes,
+		Bytes:       q.bytes + p.Bytes,
+		Passed:      q.passed + p.Passed,
+		Offsets:     q.passed + p.Passed + p.Ahead,
+		Found:       q.found + int64(len(p.Records)),
 	}
 	if len(t.Logs) == 1 && t.Logs[0].Err == nil {
 		l.Only = &t.Logs[0]

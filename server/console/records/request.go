@@ -59,13 +59,25 @@ func parseRequest(query url.Values) (q listRequest, err error) {
 		return c
 	}
 	q = listRequest{
-		Topic: query.Get("topic"), Partition: int32(number("partition", -1, 1<<31-1)),
-		From: query.Get("from"), Offset: query.Get("offset"), Time: query.Get("time"),
-		Text: query.Get("q"), Place: query.Get("in"), Limit: max(number("limit", defaultSearchMiB, searchMiBMax), 1),
-		Committed: query.Get("committed") != "", Follow: query.Get("follow") != "",
-		before: cursor("before"), after: cursor("after"), since: cursor("since"), id: query.Get("id"),
-		bytes: number("bytes", 0, 1<<60), passed: number("passed", 0, 1<<62), found: number("found", 0, recordsPerPage-1),
-		missed: query.Has("missed"), form: url.Values{},
+		Topic:     query.Get("topic"),
+		Partition: int32(number("partition", -1, 1<<31-1)),
+		From:      query.Get("from"),
+		Offset:    query.Get("offset"),
+		Time:      query.Get("time"),
+		Text:      query.Get("q"),
+		Place:     query.Get("in"),
+		Limit:     max(number("limit", defaultSearchMiB, searchMiBMax), 1),
+		Committed: query.Get("committed") != "",
+		Follow:    query.Get("follow") != "",
+		before:    cursor("before"),
+		after:     cursor("after"),
+		since:     cursor("since"),
+		id:        query.Get("id"),
+		bytes:     number("bytes", 0, 1<<60),
+		passed:    number("passed", 0, 1<<62),
+		found:     number("found", 0, recordsPerPage-1),
+		missed:    query.Has("missed"),
+		form:      url.Values{},
 	}
 	for _, key := range []string{"topic", "partition", "from", "offset", "time", "q", "in", "limit", "committed"} {
 		if query.Get(key) != "" {
@@ -132,8 +144,12 @@ func (l listRequest) NewestFirst() bool { return l.From == "end" }
 // scanQuery returns the scan.Query for this page. The caller adds the filter and, on the first page, the start offsets.
 func (l listRequest) scanQuery() scan.Query {
 	s := scan.Query{
-		From: l.before, Backward: l.before != nil || (l.after == nil && l.NewestFirst()), Floor: l.since,
-		Count: recordsPerPage - int(l.found), Keep: scan.RecordLimits{Bytes: 4 << 10, Headers: 20}, Bytes: l.Limit<<20 - l.bytes,
+		From:     l.before,
+		Backward: l.before != nil || (l.after == nil && l.NewestFirst()),
+		Floor:    l.since,
+		Count:    recordsPerPage - int(l.found),
+		Keep:     scan.RecordLimits{Bytes: 4 << 10, Headers: 20},
+		Bytes:    l.Limit<<20 - l.bytes,
 	}
 	if !s.Backward {
 		s.From = l.after

@@ -63,8 +63,14 @@ func serveWrite(w http.ResponseWriter, r *http.Request) {
 	// A browser sends each line end of a text area as \r\n.
 	area := func(key string) string { return strings.ReplaceAll(r.PostFormValue(key), "\r\n", "\n") }
 	f := &writeForm{
-		Topic: r.FormValue("topic"), Partition: r.FormValue("partition"), Key: r.PostFormValue("key"), Value: area("value"), Headers: area("headers"),
-		Tombstone: r.PostFormValue("tombstone") != "", ReadOnly: visit.FromRequest(r).ReadOnly, HasRegistry: r.PostForm.Has("schema"),
+		Topic:       r.FormValue("topic"),
+		Partition:   r.FormValue("partition"),
+		Key:         r.PostFormValue("key"),
+		Value:       area("value"),
+		Headers:     area("headers"),
+		Tombstone:   r.PostFormValue("tombstone") != "",
+		ReadOnly:    visit.FromRequest(r).ReadOnly,
+		HasRegistry: r.PostForm.Has("schema"),
 		KeySchema:   schemaChoice{r.PostFormValue("key-schema"), r.PostFormValue("key-message")},
 		ValueSchema: schemaChoice{r.PostFormValue("schema"), r.PostFormValue("message")},
 	}

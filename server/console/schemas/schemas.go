@@ -52,7 +52,9 @@ type subjectRow struct {
 func nameOf(r *subjectRow) string { return r.Name }
 
 var subjectListing = page.TableSpec[*subjectRow]{
-	Noun: "subject", Sort: "name", Text: nameOf,
+	Noun:    "subject",
+	Sort:    "name",
+	Text:    nameOf,
 	Columns: []page.Column[*subjectRow]{{Key: "name", Title: "Subject", Compare: page.CompareBy(nameOf)}, {Title: "Type"}, {Title: "Latest version", Number: true}, {Title: "Schema id", Number: true, Wide: true}},
 }
 

@@ -38,7 +38,9 @@ func attachedTopics(status *report.Tier) (topics []*attachedTopic) {
 }
 
 var attachedListing = page.TableSpec[*attachedTopic]{
-	Noun: "topic", Sort: "-state", Text: func(t *attachedTopic) string { return t.Topic + " " + string(t.Mode) },
+	Noun: "topic",
+	Sort: "-state",
+	Text: func(t *attachedTopic) string { return t.Topic + " " + string(t.Mode) },
 	Columns: []page.Column[*attachedTopic]{
 		{Key: "name", Title: "Topic", Compare: page.CompareBy(func(t *attachedTopic) string { return t.Topic })},
 		{Key: "mode", Title: "Mode", Compare: page.CompareBy(func(t *attachedTopic) string { return string(t.Mode) })},

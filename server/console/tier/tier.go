@@ -20,8 +20,14 @@ import (
 var files embed.FS
 
 var views = page.NewViews(files, template.FuncMap{
-	"bill": tier.FormatCostEstimate, "loss": lossText, "whyNoCost": tier.WhyNoCostEstimate, "tuning": func() string { return tier.ProducerTuningAdvice },
-	"zoneBill": tier.FormatCrossZoneBill, "zoneItem": tier.FormatCrossZoneBillItem, "zoneCost": tier.ZoneCostText, "switchText": tier.BucketPathSavingText,
+	"bill":       tier.FormatCostEstimate,
+	"loss":       lossText,
+	"whyNoCost":  tier.WhyNoCostEstimate,
+	"tuning":     func() string { return tier.ProducerTuningAdvice },
+	"zoneBill":   tier.FormatCrossZoneBill,
+	"zoneItem":   tier.FormatCrossZoneBillItem,
+	"zoneCost":   tier.ZoneCostText,
+	"switchText": tier.BucketPathSavingText,
 })
 
 func lossText(b *report.Backup, damage []report.DamagedObjects) string {
@@ -100,7 +106,10 @@ func usageListing(showCost bool) page.TableSpec[*topicUsage] {
 }
 
 var topicsWithoutBackupListing = page.TableSpec[report.UncoveredTopic]{
-	Noun: "topic", Prefix: "uncovered.", PerPage: 10, Columns: []page.Column[report.UncoveredTopic]{{Title: "Topic"}, {Title: "Reason"}},
+	Noun:    "topic",
+	Prefix:  "uncovered.",
+	PerPage: 10,
+	Columns: []page.Column[report.UncoveredTopic]{{Title: "Topic"}, {Title: "Reason"}},
 }
 
 func crossZoneCostListing() page.TableSpec[*billing.ZoneTopic] {
@@ -109,7 +118,11 @@ func crossZoneCostListing() page.TableSpec[*billing.ZoneTopic] {
 	columns := []page.Column[topic]{{Key: "name", Title: "Topic", Compare: page.CompareBy(name)}}
 	for _, cause := range billing.ZoneCauses() {
 		columns = append(columns, page.Column[topic]{
-			Key: cause, Title: strings.ToUpper(cause[:1]) + cause[1:], Number: true, Wide: true, Compare: page.CompareBy(func(t topic) float64 { return t.Causes[cause].PerMonth }),
+			Key:     cause,
+			Title:   strings.ToUpper(cause[:1]) + cause[1:],
+			Number:  true,
+			Wide:    true,
+			Compare: page.CompareBy(func(t topic) float64 { return t.Causes[cause].PerMonth }),
 		})
 	}
 	most := func(t topic) float64 { return t.DollarsPerMonth + t.Causes[billing.UnknownCause].DollarsPerMonth }

@@ -75,7 +75,9 @@ func (c configRow) HasNoEffectOn(t report.TopicTraits) bool {
 }
 
 var configListing = page.TableSpec[configRow]{
-	Noun: "config", PerPage: 1000, Text: func(c configRow) string { return c.Key + " " + c.Title() },
+	Noun:    "config",
+	PerPage: 1000,
+	Text:    func(c configRow) string { return c.Key + " " + c.Title() },
 }
 
 func configRows(settings topic.Settings) (rows []configRow) {

@@ -56,7 +56,9 @@ func (l listRow) Marks() (marks []string) {
 }
 
 var topicTable = page.TableSpec[listRow]{
-	Noun: "topic", Sort: "name", Text: func(t listRow) string { return t.Topic + " " + strings.Join(t.Marks(), " ") },
+	Noun: "topic",
+	Sort: "name",
+	Text: func(t listRow) string { return t.Topic + " " + strings.Join(t.Marks(), " ") },
 	Columns: []page.Column[listRow]{
 		{Key: "name", Title: "Topic", Compare: func(a, b listRow) int {
 			last := map[bool]int{true: 1}
@@ -152,9 +154,13 @@ func serveList(w http.ResponseWriter, r *http.Request) {
 		shown := min(len(readers), listedGroupsMax)
 		count, counted := counts[t.Topic]
 		rows[i] = listRow{
-			TopicTraits: traits[t.Topic], Records: output.OptionalInt{N: int64(count.Offsets), OK: counted}, Sparse: count.Sparse && count.Offsets > 0,
-			Summary: t, Size: output.OptionalInt{N: t.LocalBytes.N + t.RemoteBytes.N, OK: t.LocalBytes.OK && t.RemoteBytes.OK},
-			Readers: readers[:shown], Others: len(readers) - shown,
+			TopicTraits: traits[t.Topic],
+			Records:     output.OptionalInt{N: int64(count.Offsets), OK: counted},
+			Sparse:      count.Sparse && count.Offsets > 0,
+			Summary:     t,
+			Size:        output.OptionalInt{N: t.LocalBytes.N + t.RemoteBytes.N, OK: t.LocalBytes.OK && t.RemoteBytes.OK},
+			Readers:     readers[:shown],
+			Others:      len(readers) - shown,
 		}
 		for _, g := range readers {
 			rows[i].Lag, rows[i].Partial = maxKnown(rows[i].Lag, g.Lag), rows[i].Partial || g.Partial

@@ -40,7 +40,9 @@ type partitionRow struct {
 }
 
 var partitionTable = page.TableSpec[partitionRow]{
-	Noun: "partition", Sort: "partition", Text: func(p partitionRow) string { return strconv.Itoa(int(p.Partition)) + " " + p.Trouble },
+	Noun: "partition",
+	Sort: "partition",
+	Text: func(p partitionRow) string { return strconv.Itoa(int(p.Partition)) + " " + p.Trouble },
 	Columns: []page.Column[partitionRow]{
 		{Key: "partition", Title: "#", Compare: page.CompareBy(func(p partitionRow) int32 { return p.Partition })},
 		{Title: "Log start to log end"},
@@ -53,7 +55,11 @@ var partitionTable = page.TableSpec[partitionRow]{
 }
 
 var groupTable = page.TableSpec[*consumingGroup]{
-	Noun: "group", Prefix: "group-", Sort: "name", PerPage: 10, Text: func(g *consumingGroup) string { return g.Group },
+	Noun:    "group",
+	Prefix:  "group-",
+	Sort:    "name",
+	PerPage: 10,
+	Text:    func(g *consumingGroup) string { return g.Group },
 	Columns: []page.Column[*consumingGroup]{
 		{Title: "Mark"},
 		{Key: "name", Title: "Group", Compare: page.CompareBy(func(g *consumingGroup) string { return g.Group })},

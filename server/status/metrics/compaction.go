@@ -29,8 +29,12 @@ func compactionCollector(r *status.Reporter, index *keyindex.Index) prometheus.C
 		out.gauge(keyIndexDisk, float64(index.DiskBytes()))
 		s := r.Replicas.Compaction.Stats()
 		for d, v := range map[*prometheus.Desc]int64{
-			compactionPasses: s.Passes, compactionFailures: s.Failures, compactionRecordsRemoved: s.RecordsRemoved, compactionRead: s.BytesRead,
-			compactionWritten: s.BytesWritten, compactionFreed: s.BytesReclaimed,
+			compactionPasses:         s.Passes,
+			compactionFailures:       s.Failures,
+			compactionRecordsRemoved: s.RecordsRemoved,
+			compactionRead:           s.BytesRead,
+			compactionWritten:        s.BytesWritten,
+			compactionFreed:          s.BytesReclaimed,
 		} {
 			out.counter(d, float64(v))
 		}

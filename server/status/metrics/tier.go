@@ -54,7 +54,10 @@ func TierCompaction(compactor *tiercompaction.Compactor) prometheus.Collector {
 			out.counter(tierCompactionTraffic, float64(bytes), step)
 		}
 		for d, v := range map[*prometheus.Desc]int64{
-			tierCompactionFailures: s.Failures, tierCompactionRewrites: s.Rewrites, tierCompactionFreed: s.RemovedBytes, tierCompactionRecords: s.RecordsRemoved,
+			tierCompactionFailures: s.Failures,
+			tierCompactionRewrites: s.Rewrites,
+			tierCompactionFreed:    s.RemovedBytes,
+			tierCompactionRecords:  s.RecordsRemoved,
 		} {
 			out.counter(d, float64(v))
 		}

@@ -154,7 +154,9 @@ func (c *Catalog) apply(tp cluster.TopicPartition, ev catalog.Event) (request.Re
 	}
 	_, deleted := c.deleted[tp.Topic]
 	edit, err := catalog.Apply(catalog.Context{
-		LeaderEpoch: c.epochs[tp], Deleted: deleted, NowMs: time.Now().UnixMilli(),
+		LeaderEpoch: c.epochs[tp],
+		Deleted:     deleted,
+		NowMs:       time.Now().UnixMilli(),
 	}, t.Summary, t, ev)
 	if err != nil {
 		return nil, false, err

@@ -65,11 +65,20 @@ type Replica struct {
 // retention.
 func NewReplica(fs disk.FS, c *Catalog, name string, partitionIndex int32) *Replica {
 	r := &Replica{
-		FS: fs, Catalog: c, Name: name, leading: true, epoch: 1,
-		rng: rand.New(rand.NewPCG(uint64(partitionIndex), 9)), clock: 1_000_000,
+		FS:      fs,
+		Catalog: c,
+		Name:    name,
+		leading: true,
+		epoch:   1,
+		rng:     rand.New(rand.NewPCG(uint64(partitionIndex), 9)),
+		clock:   1_000_000,
 		settings: config.Topic{
-			CleanupPolicy: config.CleanupDelete, RetentionTime: config.Forever, RetentionBytes: config.Unlimited,
-			LocalRetentionTime: config.Forever, LocalRetentionBytes: config.Unlimited, Tiered: true,
+			CleanupPolicy:       config.CleanupDelete,
+			RetentionTime:       config.Forever,
+			RetentionBytes:      config.Unlimited,
+			LocalRetentionTime:  config.Forever,
+			LocalRetentionBytes: config.Unlimited,
+			Tiered:              true,
 		},
 	}
 	copy(r.TP.Topic[:], name+"................")
@@ -348,9 +357,18 @@ func (r *Replica) Status() partition.Status {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	s := partition.Status{
-		Topic: r.Name, Partition: r.TP, LeaderEpoch: r.epoch, Leading: r.leading, Tiered: r.settings.Tiered, Remote: true,
-		LogStartOffset: r.start, RemoteEndOffset: max(sum.RemoteEnd, r.start), LastStableOffset: r.stable,
-		HighWatermark: r.stable, FlushedOffset: r.stable, LogEndOffset: r.endLocked(),
+		Topic:            r.Name,
+		Partition:        r.TP,
+		LeaderEpoch:      r.epoch,
+		Leading:          r.leading,
+		Tiered:           r.settings.Tiered,
+		Remote:           true,
+		LogStartOffset:   r.start,
+		RemoteEndOffset:  max(sum.RemoteEnd, r.start),
+		LastStableOffset: r.stable,
+		HighWatermark:    r.stable,
+		FlushedOffset:    r.stable,
+		LogEndOffset:     r.endLocked(),
 	}
 	s.LocalLogStartOffset = s.LogEndOffset
 	if len(r.segments) > 0 {

@@ -36,7 +36,9 @@ func newClient(session *httpstore.Session, account string, credentials Credentia
 		accountURL += account
 	}
 	options := &service.ClientOptions{ClientOptions: policy.ClientOptions{
-		Transport: session.NewHTTPClient(), Retry: policy.RetryOptions{MaxRetries: -1}, PerCallPolicies: []policy.Policy{startFromPolicy{}},
+		Transport:       session.NewHTTPClient(),
+		Retry:           policy.RetryOptions{MaxRetries: -1},
+		PerCallPolicies: []policy.Policy{startFromPolicy{}},
 	}}
 	switch {
 	case c.AccessKeyID == account:

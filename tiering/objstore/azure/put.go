@@ -100,8 +100,11 @@ func (s *Store) CompleteUpload(ctx context.Context, u objstore.Upload, parts []o
 	}
 	options := s.uploadOptions(o)
 	_, err := s.container.NewBlockBlobClient(u.Key).CommitBlockList(ctx, blockIDs, &blockblob.CommitBlockListOptions{
-		HTTPHeaders: options.HTTPHeaders, Metadata: options.Metadata, Tier: options.Tier,
-		CPKScopeInfo: options.CPKScopeInfo, AccessConditions: options.AccessConditions,
+		HTTPHeaders:      options.HTTPHeaders,
+		Metadata:         options.Metadata,
+		Tier:             options.Tier,
+		CPKScopeInfo:     options.CPKScopeInfo,
+		AccessConditions: options.AccessConditions,
 	})
 	if err != nil {
 		return objstore.Info{}, s.wrapError(ctx, objstore.VerbComplete, u.Key, err)

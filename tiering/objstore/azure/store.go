@@ -38,7 +38,11 @@ func Open(cfg httpstore.Config, credentials Credentials) (_ *Store, err error) {
 	}
 	s := &Store{}
 	s.Session, err = httpstore.NewSession(cfg, httpstore.Protocol{
-		Scheme: objstore.SchemeAzure, Cloud: "Azure", CAVariables: "SSL_CERT_FILE", Checksums: []string{"md5"}, CheckResponse: s.checkResponse,
+		Scheme:        objstore.SchemeAzure,
+		Cloud:         "Azure",
+		CAVariables:   "SSL_CERT_FILE",
+		Checksums:     []string{"md5"},
+		CheckResponse: s.checkResponse,
 	})
 	if err != nil {
 		return nil, err

@@ -58,7 +58,12 @@ func TestTheClassIsSentOnlyOnRequest(t *testing.T) {
 
 func TestOnlyAClassThatNeedsARestoreGetsAWarning(t *testing.T) {
 	s3Classes := map[string]bool{
-		"STANDARD_IA": false, "ONEZONE_IA": false, "INTELLIGENT_TIERING": false, "GLACIER_IR": false, "GLACIER": true, "DEEP_ARCHIVE": true,
+		"STANDARD_IA":         false,
+		"ONEZONE_IA":          false,
+		"INTELLIGENT_TIERING": false,
+		"GLACIER_IR":          false,
+		"GLACIER":             true,
+		"DEEP_ARCHIVE":        true,
 	}
 	for name, classes := range map[string]map[string]bool{
 		"aws": s3Classes, "minio": s3Classes,

@@ -258,11 +258,15 @@ func TestGoogleGetsOneWriteASecondForEachKey(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()
 		var writes []string
-		s := openGCS(t, httpstore.Config{Bucket: "logs", Endpoint: "http://127.0.0.1", Transport: handlerTransport(func(w http.ResponseWriter, r *http.Request) {
-			name := r.URL.Query().Get("name")
-			writes = append(writes, fmt.Sprint(name, " ", time.Since(start)))
-			fmt.Fprintf(w, `{"kind":"storage#object","name":%q}`, name)
-		})})
+		s := openGCS(t, httpstore.Config{
+			Bucket:   "logs",
+			Endpoint: "http://127.0.0.1",
+			Transport: handlerTransport(func(w http.ResponseWriter, r *http.Request) {
+				name := r.URL.Query().Get("name")
+				writes = append(writes, fmt.Sprint(name, " ", time.Since(start)))
+				fmt.Fprintf(w, `{"kind":"storage#object","name":%q}`, name)
+			}),
+		})
 		for _, key := range []string{"a", "b", "a", "b", "a"} {
 			require.NoError(t, putBytes(t, s, key, nil))
 		}
@@ -272,12 +276,16 @@ func TestGoogleGetsOneWriteASecondForEachKey(t *testing.T) {
 
 func TestSegmentsOnGoogleDoNotDelaySmallWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := openGCS(t, httpstore.Config{Bucket: "logs", Endpoint: "http://127.0.0.1", Transport: handlerTransport(func(w http.ResponseWriter, r *http.Request) {
-			if r.URL.Query().Get("name") != "claim" {
-				<-r.Context().Done()
-			}
-			fmt.Fprint(w, `{"kind":"storage#object","name":"claim"}`)
-		})})
+		s := openGCS(t, httpstore.Config{
+			Bucket:   "logs",
+			Endpoint: "http://127.0.0.1",
+			Transport: handlerTransport(func(w http.ResponseWriter, r *http.Request) {
+				if r.URL.Query().Get("name") != "claim" {
+					<-r.Context().Done()
+				}
+				fmt.Fprint(w, `{"kind":"storage#object","name":"claim"}`)
+			}),
+		})
 		g, start := objstore.NewGuard(s, objstore.GuardConfig{}), time.Now()
 		for range 40 {
 			go func() {

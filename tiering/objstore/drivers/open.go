@@ -49,9 +49,21 @@ type Config struct {
 // ConfigOf builds a Config from the broker's remote.store.* settings. fs and logger may be nil.
 func ConfigOf(s config.Store, fs disk.FS, logger *slog.Logger) Config {
 	return Config{
-		URL: s.URL, Driver: s.Driver, Endpoint: s.Endpoint, Region: s.Region, PathStyle: s.PathStyle, AccessKeyID: s.AccessKeyID,
-		SecretAccessKey: s.SecretAccessKey, Checksum: s.Checksum, StorageClass: s.StorageClass, PartBytes: s.PartBytes,
-		KMSKeyID: s.KMSKeyID, RequestTimeout: s.RequestTimeout, ReadOnly: s.Attached, FS: fs, Logger: logger,
+		URL:             s.URL,
+		Driver:          s.Driver,
+		Endpoint:        s.Endpoint,
+		Region:          s.Region,
+		PathStyle:       s.PathStyle,
+		AccessKeyID:     s.AccessKeyID,
+		SecretAccessKey: s.SecretAccessKey,
+		Checksum:        s.Checksum,
+		StorageClass:    s.StorageClass,
+		PartBytes:       s.PartBytes,
+		KMSKeyID:        s.KMSKeyID,
+		RequestTimeout:  s.RequestTimeout,
+		ReadOnly:        s.Attached,
+		FS:              fs,
+		Logger:          logger,
 	}
 }
 

@@ -27,8 +27,13 @@ func TestMain(m *testing.M) {
 
 func config(m *objstoretest.Server, bucket string) httpstore.Config {
 	return httpstore.Config{
-		Bucket: bucket, Prefix: "pre/fix", Endpoint: m.Endpoint, PathStyle: true,
-		AccessKeyID: m.AccessKey, SecretAccessKey: m.SecretKey, PartBytes: httpstore.MinPartBytes,
+		Bucket:          bucket,
+		Prefix:          "pre/fix",
+		Endpoint:        m.Endpoint,
+		PathStyle:       true,
+		AccessKeyID:     m.AccessKey,
+		SecretAccessKey: m.SecretKey,
+		PartBytes:       httpstore.MinPartBytes,
 	}
 }
 
@@ -154,7 +159,10 @@ func suite(t *testing.T, m *objstoretest.Server, d driver, q quirks, sums []s3pr
 	for _, sum := range sums {
 		t.Run(string(sum), func(t *testing.T) {
 			o := objstoretest.Options{
-				Large: httpstore.MinPartBytes, DeniesRaces: q.deniesRaces, Many: 170, Brief: sum != s3proto.ChecksumAuto,
+				Large:         httpstore.MinPartBytes,
+				DeniesRaces:   q.deniesRaces,
+				Many:          170,
+				Brief:         sum != s3proto.ChecksumAuto,
 				SkipChecksums: sum == s3proto.ChecksumNone,
 			}
 			objstoretest.Run(t, o, func(t *testing.T) objstore.Store {

@@ -54,12 +54,19 @@ func (s *Store) uploadRequest(key string, content io.Reader, size int64, o objst
 	}
 	contentType, boundary := httpstore.ContentType(o), rand.Text()
 	metadata, _ := json.Marshal(object{ // strings always encode
-		Name: key, CRC32C: httpstore.EncodeCRC(o.CRC32C), ContentType: contentType, StorageClass: s.StorageClass(o),
+		Name:         key,
+		CRC32C:       httpstore.EncodeCRC(o.CRC32C),
+		ContentType:  contentType,
+		StorageClass: s.StorageClass(o),
 	})
 	head := fmt.Sprintf("--%s\r\nContent-Type: application/json; charset=UTF-8\r\n\r\n%s\r\n--%s\r\nContent-Type: %s\r\n\r\n", boundary, metadata, boundary, contentType)
 	tail := "\r\n--" + boundary + "--\r\n"
 	return request{
-		op: objstore.VerbPut, key: key, method: http.MethodPost, path: "/upload" + s.bucketPath() + "/o", query: query,
+		op:        objstore.VerbPut,
+		key:       key,
+		method:    http.MethodPost,
+		path:      "/upload" + s.bucketPath() + "/o",
+		query:     query,
 		header:    http.Header{"Content-Type": {"multipart/related; boundary=" + boundary}},
 		body:      io.MultiReader(strings.NewReader(head), content, strings.NewReader(tail)),
 		bodyBytes: int64(len(head)+len(tail)) + size,

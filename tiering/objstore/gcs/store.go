@@ -30,7 +30,11 @@ type Store struct {
 // http:// endpoint, which can only be an emulator, carry no token.
 func Open(cfg httpstore.Config, credentials Credentials) (*Store, error) {
 	session, err := httpstore.NewSession(cfg, httpstore.Protocol{
-		Scheme: objstore.SchemeGCS, Cloud: "Google", CAVariables: "SSL_CERT_FILE", Checksums: []string{"crc32c"}, CheckResponse: checkResponse,
+		Scheme:        objstore.SchemeGCS,
+		Cloud:         "Google",
+		CAVariables:   "SSL_CERT_FILE",
+		Checksums:     []string{"crc32c"},
+		CheckResponse: checkResponse,
 	})
 	if err != nil {
 		return nil, err
@@ -119,7 +123,9 @@ func (s *Store) Delete(ctx context.Context, keys ...string) error {
 func (s *Store) List(ctx context.Context, prefix, after string) iter.Seq2[objstore.Info, error] {
 	return s.ListPages(ctx, prefix, after, func(token string) (objects []objstore.Info, _ string, _ error) {
 		query := url.Values{
-			"prefix": {prefix}, "maxResults": {strconv.Itoa(s.Config.PageKeys)}, "fields": {"kind,nextPageToken,items(name,size,timeCreated)"},
+			"prefix":     {prefix},
+			"maxResults": {strconv.Itoa(s.Config.PageKeys)},
+			"fields":     {"kind,nextPageToken,items(name,size,timeCreated)"},
 		}
 		if after != "" {
 			// startOffset is inclusive. A space is the lowest character of a valid key, so this skips only after itself.

@@ -48,8 +48,13 @@ func (s *Session) NewError(op objstore.Verb, key string, class, cause error) err
 // invalidRequestError returns an ErrInvalid error with a remedy.
 func (s *Session) invalidRequestError(op objstore.Verb, key, remedy string, cause error) error {
 	return &objstore.Error{
-		Op: op, Key: key, Endpoint: s.location.Endpoint, Bucket: s.Config.Bucket,
-		Class: objstore.ErrInvalid, Cause: cause, Remedy: remedy,
+		Op:       op,
+		Key:      key,
+		Endpoint: s.location.Endpoint,
+		Bucket:   s.Config.Bucket,
+		Class:    objstore.ErrInvalid,
+		Cause:    cause,
+		Remedy:   remedy,
 	}
 }
 

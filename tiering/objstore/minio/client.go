@@ -45,8 +45,12 @@ func newClient(session *s3proto.Session) (*miniogo.Core, error) {
 		lookup = miniogo.BucketLookupPath
 	}
 	client, err := miniogo.NewCore(u.Host, &miniogo.Options{
-		Creds: credentialsOf(c), Secure: u.Scheme == "https", Transport: session.WrapTransport(transport),
-		Region: c.Region, BucketLookup: lookup, MaxRetries: 1,
+		Creds:        credentialsOf(c),
+		Secure:       u.Scheme == "https",
+		Transport:    session.WrapTransport(transport),
+		Region:       c.Region,
+		BucketLookup: lookup,
+		MaxRetries:   1,
 	})
 	return client, err
 }

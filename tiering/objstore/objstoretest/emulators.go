@@ -63,7 +63,10 @@ func createGCSBucket(_ context.Context, m *Server) error {
 func StartAzurite(t testing.TB) *Emulator {
 	m := start(t, serverProgram{name: "azurite-blob", command: azuriteCommand, createBucket: createAzureContainer})
 	return &Emulator{objstore.SchemeAzure, httpstore.Config{
-		Endpoint: m.Endpoint, Bucket: m.AccessKey + "/" + SharedBucket, AccessKeyID: m.AccessKey, SecretAccessKey: m.SecretKey,
+		Endpoint:        m.Endpoint,
+		Bucket:          m.AccessKey + "/" + SharedBucket,
+		AccessKeyID:     m.AccessKey,
+		SecretAccessKey: m.SecretKey,
 	}}
 }
 

@@ -82,7 +82,10 @@ func startOnce(t testing.TB, p serverProgram, binary string) (*Server, error) {
 	ports := freePorts(t, 1+p.morePorts)
 	m := &Server{
 		Endpoint:  fmt.Sprint("http://127.0.0.1:", ports[0]),
-		AccessKey: "strandline-test", SecretKey: "strandline-test-secret", Dir: t.TempDir(), output: &lockedBuffer{},
+		AccessKey: "strandline-test",
+		SecretKey: "strandline-test-secret",
+		Dir:       t.TempDir(),
+		output:    &lockedBuffer{},
 	}
 	args, env, err := p.command(m, ports)
 	require.NoError(t, err)

@@ -41,14 +41,19 @@ func newClient(ctx context.Context, session *s3proto.Session) (*s3.Client, error
 	cfg, err := awsconfig.LoadDefaultConfig(ctx, opts...)
 	if err != nil {
 		return nil, &objstore.Error{
-			Bucket: c.Bucket, Endpoint: c.Endpoint, Class: objstore.ErrAccess, Cause: err,
-			Remedy: "check the AWS configuration in the environment and in ~/.aws",
+			Bucket:   c.Bucket,
+			Endpoint: c.Endpoint,
+			Class:    objstore.ErrAccess,
+			Cause:    err,
+			Remedy:   "check the AWS configuration in the environment and in ~/.aws",
 		}
 	}
 	if cfg.Region == "" {
 		return nil, &objstore.Error{
-			Bucket: c.Bucket, Endpoint: c.Endpoint, Class: objstore.ErrInvalid,
-			Remedy: "set remote.store.region to the region of the bucket, or remote.store.endpoint for a store other than AWS",
+			Bucket:   c.Bucket,
+			Endpoint: c.Endpoint,
+			Class:    objstore.ErrInvalid,
+			Remedy:   "set remote.store.region to the region of the bucket, or remote.store.endpoint for a store other than AWS",
 		}
 	}
 	if c.AccessKeyID == "" {

@@ -34,10 +34,19 @@ func (s *Store) Put(ctx context.Context, key string, body objstore.Body, o objst
 func (s *Store) put(ctx context.Context, w s3proto.PutRequest) (string, error) {
 	r := httpstore.NewReader(w.Body)
 	out, err := s.client.PutObject(ctx, &s3.PutObjectInput{
-		Bucket: &s.Config.Bucket, Key: &w.Key, Body: r, ContentLength: aws.Int64(w.Body.Size()), ContentType: &w.ContentType,
-		ChecksumCRC32C: nilIfEmpty(w.Sums.CRC32C), ChecksumSHA256: nilIfEmpty(w.Sums.SHA256), ContentMD5: nilIfEmpty(w.Sums.MD5),
-		StorageClass: types.StorageClass(w.Class), Metadata: w.Metadata, IfNoneMatch: ifNoneMatchHeader(w.IfNoneMatch),
-		ServerSideEncryption: s.encryption(), SSEKMSKeyId: nilIfEmpty(s.Config.KMSKeyID),
+		Bucket:               &s.Config.Bucket,
+		Key:                  &w.Key,
+		Body:                 r,
+		ContentLength:        aws.Int64(w.Body.Size()),
+		ContentType:          &w.ContentType,
+		ChecksumCRC32C:       nilIfEmpty(w.Sums.CRC32C),
+		ChecksumSHA256:       nilIfEmpty(w.Sums.SHA256),
+		ContentMD5:           nilIfEmpty(w.Sums.MD5),
+		StorageClass:         types.StorageClass(w.Class),
+		Metadata:             w.Metadata,
+		IfNoneMatch:          ifNoneMatchHeader(w.IfNoneMatch),
+		ServerSideEncryption: s.encryption(),
+		SSEKMSKeyId:          nilIfEmpty(s.Config.KMSKeyID),
 	}, unsignedPayload)
 	if err != nil {
 		return "", s.UploadError(ctx, objstore.VerbPut, w.Key, r, s.wrapError(ctx, objstore.VerbPut, w.Key, err))
@@ -69,10 +78,14 @@ func (s *Store) BeginUpload(ctx context.Context, key string, size int64, o objst
 	}
 	sum := s.MultipartChecksum()
 	in := &s3.CreateMultipartUploadInput{
-		Bucket: &s.Config.Bucket, Key: &key, ContentType: aws.String(httpstore.ContentType(o)),
-		StorageClass: types.StorageClass(s.StorageClass(o)), Metadata: sum.Metadata(o),
+		Bucket:               &s.Config.Bucket,
+		Key:                  &key,
+		ContentType:          aws.String(httpstore.ContentType(o)),
+		StorageClass:         types.StorageClass(s.StorageClass(o)),
+		Metadata:             sum.Metadata(o),
 		ChecksumAlgorithm:    types.ChecksumAlgorithm(sum.Algorithm()),
-		ServerSideEncryption: s.encryption(), SSEKMSKeyId: nilIfEmpty(s.Config.KMSKeyID),
+		ServerSideEncryption: s.encryption(),
+		SSEKMSKeyId:          nilIfEmpty(s.Config.KMSKeyID),
 	}
 	if sum == s3proto.ChecksumCRC32C {
 		in.ChecksumType = types.ChecksumTypeFullObject
@@ -97,9 +110,15 @@ func (s *Store) PutPart(ctx context.Context, u objstore.Upload, number int, body
 	}
 	r := httpstore.NewReader(body)
 	out, err := s.client.UploadPart(ctx, &s3.UploadPartInput{
-		Bucket: &s.Config.Bucket, Key: &u.Key, UploadId: &u.ID, PartNumber: aws.Int32(int32(number)),
-		Body: r, ContentLength: aws.Int64(body.Size()),
-		ChecksumCRC32C: nilIfEmpty(sums.CRC32C), ChecksumSHA256: nilIfEmpty(sums.SHA256), ContentMD5: nilIfEmpty(sums.MD5),
+		Bucket:         &s.Config.Bucket,
+		Key:            &u.Key,
+		UploadId:       &u.ID,
+		PartNumber:     aws.Int32(int32(number)),
+		Body:           r,
+		ContentLength:  aws.Int64(body.Size()),
+		ChecksumCRC32C: nilIfEmpty(sums.CRC32C),
+		ChecksumSHA256: nilIfEmpty(sums.SHA256),
+		ContentMD5:     nilIfEmpty(sums.MD5),
 	}, unsignedPayload)
 	if err != nil {
 		return objstore.Part{}, s.HandleMultipartError(sum, s.UploadError(ctx, objstore.VerbPart, u.Key, r, s.wrapError(ctx, objstore.VerbPart, u.Key, err)))
@@ -127,7 +146,9 @@ func (s *Store) CompleteUpload(ctx context.Context, u objstore.Upload, parts []o
 		}
 	}
 	in := &s3.CompleteMultipartUploadInput{
-		Bucket: &s.Config.Bucket, Key: &u.Key, UploadId: &u.ID,
+		Bucket:          &s.Config.Bucket,
+		Key:             &u.Key,
+		UploadId:        &u.ID,
 		MultipartUpload: &types.CompletedMultipartUpload{Parts: done},
 	}
 	if sum == s3proto.ChecksumCRC32C {

@@ -83,8 +83,13 @@ func (s *Session) put(ctx context.Context, key string, body objstore.Body, o obj
 		return err
 	}
 	crc, err := s.send.Put(ctx, PutRequest{
-		Key: key, Body: body, Sums: sums, ContentType: httpstore.ContentType(o), Metadata: form.checksum.Metadata(o), IfNoneMatch: form.conditional,
-		Class: s.StorageClass(o),
+		Key:         key,
+		Body:        body,
+		Sums:        sums,
+		ContentType: httpstore.ContentType(o),
+		Metadata:    form.checksum.Metadata(o),
+		IfNoneMatch: form.conditional,
+		Class:       s.StorageClass(o),
 	})
 	if err != nil {
 		return err

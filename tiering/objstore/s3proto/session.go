@@ -28,8 +28,11 @@ func NewSession(cfg httpstore.Config) (_ *Session, err error) {
 	}
 	s := &Session{}
 	s.Session, err = httpstore.NewSession(cfg, httpstore.Protocol{
-		Scheme: objstore.SchemeS3, Cloud: "AWS", CAVariables: "AWS_CA_BUNDLE or SSL_CERT_FILE",
-		Checksums: []string{"crc32c", "sha256", "md5", "none"}, CheckResponse: s.checkResponse,
+		Scheme:        objstore.SchemeS3,
+		Cloud:         "AWS",
+		CAVariables:   "AWS_CA_BUNDLE or SSL_CERT_FILE",
+		Checksums:     []string{"crc32c", "sha256", "md5", "none"},
+		CheckResponse: s.checkResponse,
 	})
 	if err != nil {
 		return nil, err

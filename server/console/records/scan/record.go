@@ -69,8 +69,12 @@ func (l RecordLimits) copyKeyOrValue(b []byte) Field {
 
 func (l RecordLimits) copyRecord(v recordbatch.RecordView) Record {
 	r := Record{
-		Offset: int64(v.Offset), Last: int64(v.Offset), Timestamp: v.Timestamp,
-		Key: l.copyKeyOrValue(v.Key), Value: l.copyKeyOrValue(v.Value), HeaderCount: v.HeaderCount,
+		Offset:      int64(v.Offset),
+		Last:        int64(v.Offset),
+		Timestamp:   v.Timestamp,
+		Key:         l.copyKeyOrValue(v.Key),
+		Value:       l.copyKeyOrValue(v.Value),
+		HeaderCount: v.HeaderCount,
 	}
 	room := l.Bytes
 	for name, value := range v.Headers() {

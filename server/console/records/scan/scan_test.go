@@ -247,8 +247,18 @@ func TestSearchAndKeep(t *testing.T) {
 		b.Add(1, []byte("user-7"), []byte("paid"), recordbatch.Header{Key: "null"}, recordbatch.Header{Key: "trace", Value: []byte("abc")})
 		topic := topicOf(fakeLog{batches: []recordbatch.Batch{b.Build()}})
 		for query, want := range map[string]bool{
-			"key user": true, "key paid": false, "exact user": false, "exact user-7": true, "value ai": true, "value abc": false,
-			"header tra": true, "header trace=b": true, "header null=b": false, "header user": false, " abc": true, " PAID": false,
+			"key user":       true,
+			"key paid":       false,
+			"exact user":     false,
+			"exact user-7":   true,
+			"value ai":       true,
+			"value abc":      false,
+			"header tra":     true,
+			"header trace=b": true,
+			"header null=b":  false,
+			"header user":    false,
+			" abc":           true,
+			" PAID":          false,
 		} {
 			place, text, _ := bytes.Cut([]byte(query), []byte(" "))
 			p, _ := topic.Scan(t.Context(), Query{Count: 1, Filter: search(t, string(place), string(text))})
